@@ -52,6 +52,8 @@ export interface PublishCommand {
    * All of them consume their sequence numbers, so a retry gets the same response.
    */
   readonly failsWhenFull?: boolean;
+  /** Set by the leader if the session has no user. Needs the feature `jobPublishers`. */
+  readonly publisher?: number;
 }
 
 /** The options of each message in a batch, decoded on demand. */

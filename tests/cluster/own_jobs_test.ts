@@ -1,8 +1,15 @@
 /** A user who may only publish reads that user's own jobs, however they have reached the queue. */
 
-import { assertEquals, assertRejects } from "@std/assert";
+import { assert, assertEquals, assertRejects } from "@std/assert";
+import { Buffer } from "node:buffer";
+import { AwsClient } from "npm:aws4fetch@1.0.20";
 import { type Client, connect, ErrorCode, FlowMQError } from "../../mod.ts";
 import { withDirectory, withNode } from "../../cli/_testing.ts";
+import { hashToken } from "../../lib/wire/mod.ts";
+import { coreOf } from "../../client/internal.ts";
+import { formatAddress } from "../../lib/runtime/address.ts";
+import { AmqpCluster } from "./amqp_cluster.ts";
+import { HttpNode } from "./http_port.ts";
 import { TestCluster } from "./test_cluster.ts";
 import { until } from "../waiting.ts";
 
@@ -14,17 +21,22 @@ async function logIn(server: string) {
   await using stack = new AsyncDisposableStack();
   await using stranger = await connect(server);
   const add = async (by: Client, name: string, allow: string[]) => {
-    const { token } = await by.users.add(name, allow);
-    return { token, client: stack.use(await connect(server, { token })) };
+    const { token, accessKeyId } = await by.users.add(name, allow, { sqs: true });
+    return {
+      token,
+      accessKeyId: accessKeyId!,
+      client: stack.use(await connect(server, { token })),
+    };
   };
   const { client: admin, token } = await add(stranger, "root", ["admin"]);
-  const { client: ann } = await add(admin, "ann", ALLOW);
-  const { client: bob } = await add(admin, "bob", ALLOW);
+  const logins = { ann: await add(admin, "ann", ALLOW), bob: await add(admin, "bob", ALLOW) };
+  const [ann, bob] = [logins.ann.client, logins.bob.client];
   await admin.createQueue("payslips");
   const payslips = admin.queue("payslips");
   return Object.assign(stack.move(), {
     admin,
     token,
+    logins,
     ann,
     bob,
     payslips,
@@ -139,3 +151,73 @@ Deno.test("a restore keeps the publishers of jobs, and of copies that wait in a 
       }
     })
   ));
+
+Deno.test("a client that published before the cluster had users reads its later jobs", async () => {
+  await using cluster = await TestCluster.start(1);
+  const token = "fmq_early-0123456789abcdefghij";
+  await using early = await connect(cluster.server(), { token });
+  await early.queue("early").publish("opens the session");
+  const addToken = { hash: hashToken(token), createdAtMs: 0 };
+  const user = { name: "early", create: true, allow: ["admin"], addToken };
+  await coreOf(early).shards.request("add a user", { kind: "setUser", ...user });
+  const addUser = async (by: Client, name: string, allow: string[]) =>
+    connect(cluster.server(), { token: (await by.users.add(name, allow)).token });
+  await using admin = await addUser(early, "root", ["admin"]);
+  await admin.users.edit("early", ["publish"]);
+  await using other = await addUser(admin, "other", ["publish"]);
+  const { id } = await early.queue("early").publish("mine", { unique: "a", uniqueForMs: 1_000 });
+  await admin.queue("early").work((job) => job.text(), { maxJobs: 2 });
+  assertEquals(await early.waitForJob(id, WAIT), "mine");
+  await assertRejects(() => other.job(id), FlowMQError, "another publisher");
+});
+
+Deno.test("jobs that arrive over HTTP and SQS have their publishers", async () => {
+  await using node = await HttpNode.start();
+  await using users = await logIn(node.cluster.server());
+  const bearer = (token: string) => ({ headers: { authorization: `Bearer ${token}` } });
+  let offset = 0;
+  for (const [name, { token, accessKeyId }] of Object.entries(users.logins)) {
+    await node.ask("POST /v1/queues/payslips/messages", { ...bearer(token), body: "http" });
+    const aws = new AwsClient({ accessKeyId, secretAccessKey: token, service: "sqs" });
+    const sent = await aws.fetch(node.url, {
+      headers: {
+        "content-type": "application/x-amz-json-1.0",
+        "x-amz-target": "AmazonSQS.SendMessage",
+      },
+      body: JSON.stringify({ QueueUrl: `${node.url}/000000000000/payslips`, MessageBody: "sqs" }),
+    });
+    assertEquals(sent.status, 200, await sent.text());
+    for (const at of [offset++, offset++]) {
+      assertEquals(await users.readersOf(`payslips/0/${at}`), ["admin", name]);
+      const route = `GET /v1/queues/payslips/messages/0/${at}/job`;
+      const { status } = await node.ask(route, bearer(users.logins.ann.token));
+      assertEquals(status, name === "ann" ? 200 : 403);
+    }
+  }
+});
+
+Deno.test("jobs that arrive over AMQP have their publishers", async () => {
+  await using amqp = await AmqpCluster.start();
+  await using users = await logIn(formatAddress(amqp.cluster.nodes.get(1)!.clientAddress));
+  for (const [offset, [name, { token }]] of Object.entries(users.logins).entries()) {
+    const channel = await (await amqp.connect(1, { password: token })).createConfirmChannel();
+    channel.sendToQueue("payslips", Buffer.from(name));
+    await channel.waitForConfirms();
+    assertEquals(await users.readersOf(`payslips/0/${offset}`), ["admin", name]);
+  }
+});
+
+Deno.test("jobs in added partitions have their publishers", async () => {
+  await using cluster = await TestCluster.start(1, { shards: 2 });
+  await using users = await logIn(cluster.server());
+  const { admin, bob, readersOf } = users;
+  await admin.editQueue("payslips", { order: "key" });
+  const publish = () =>
+    Promise.all([..."abcd"].map((key) => bob.queue("payslips").publish("", { key })));
+  const before = await publish();
+  await admin.editQueue("payslips", { partitions: 3 });
+  const after = await publish();
+  assert(after.some(({ partition }) => partition > 0));
+  await users.work(8);
+  for (const { id } of [...before, ...after]) assertEquals(await readersOf(id), ["admin", "bob"]);
+});

@@ -63,7 +63,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
     breaks: "a publish is confirmed when it is committed and applied",
     edits: [{
       file: "server/broker/requests/packed_requests.ts",
-      find: "  shard.propose(frame.payload, (outcome) => {\n" +
+      find: "  shard.propose(command, (outcome) => {\n" +
         "    release();\n" +
         '    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);\n' +
         "    const { reply } = outcome;\n" +
@@ -81,7 +81,7 @@ export const BROKER_MUTANTS: readonly Mutant[] = [
         "    frame.shard,\n" +
         "    frame.correlationId,\n" +
         "  ));\n" +
-        "  shard.propose(frame.payload, (outcome) => {\n" +
+        "  shard.propose(command, (outcome) => {\n" +
         "    release();\n" +
         "    if (early >= 0) return;\n" +
         '    if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);\n' +

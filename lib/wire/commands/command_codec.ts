@@ -58,6 +58,7 @@ import {
   publishBaseSequence,
   publishCount,
   publishDetails,
+  publishersIn,
   publishPartitionCount,
   publishSessionId,
   publishTableOffset,
@@ -113,7 +114,7 @@ function decodePublish(bytes: Uint8Array): PublishCommand {
   if (bytes.length < publishTableOffset || publishAreaBytes(bytes) < 0) {
     throw new MalformedFrameError(`Cannot read a publish command of ${bytes.length} bytes`);
   }
-  const command = {
+  const fields = {
     kind: "publish",
     sessionId: publishSessionId(bytes),
     partitionId: commandPartitionId(bytes),
@@ -123,6 +124,8 @@ function decodePublish(bytes: Uint8Array): PublishCommand {
     partitionCount: publishPartitionCount(bytes),
     labels: new CommandLabels(bytes),
   } as const;
+  const publisher = publishersIn(bytes)?.[0];
+  const command = publisher === undefined ? fields : { ...fields, publisher };
   const details = publishDetails(bytes);
   if (failsWhenFull(bytes)) {
     return { ...command, ...(details === undefined ? {} : { details }), failsWhenFull: true };

@@ -14,7 +14,8 @@
  * 40  u32 × count   the end offset of each message, relative to the message area
  *     message area: the records, concatenated, see message_record.ts
  *     with feature 4: the deduplication windows, see dedup_window_codec.ts
- *     with feature 256, which only nodes set: u64 × count, the publisher of each message
+ *     with feature 256, which only nodes set: the publishers, as u64. A publish has one for all
+ *     messages, and other commands have one for each
  * ```
  *
  * Logs written before the features field existed have 0 there, regardless of their messages.
@@ -442,17 +443,26 @@ export function failsWhenFull(command: Uint8Array): boolean {
   return (readU32(command, featuresOffset) & failWhenFullFeature) !== 0;
 }
 
-/** The publisher of each message; `undefined` if the command names none. */
+/** Copies a checked `publish` command, and names its publisher. */
+export function withPublisher(command: Uint8Array, publisher: number): Uint8Array {
+  const bytes = concatBytes([command, new Uint8Array(8)]);
+  writeU32(bytes, featuresOffset, readU32(command, featuresOffset) | publishersFeature);
+  writeU64(bytes, command.length, publisher);
+  return bytes;
+}
+
+/** The publishers behind the messages; `undefined` if the command names none. */
 export function publishersIn(command: Uint8Array): number[] | undefined {
   const start = tailEnd(command);
   if (start === command.length) return undefined;
-  return Array.from({ length: publishCount(command) }, (_, at) => readU64(command, start + 8 * at));
+  const length = (command.length - start) / 8;
+  return Array.from({ length }, (_, at) => readU64(command, start + 8 * at));
 }
 
 /** Where the messages and their deduplication windows end. */
 function tailEnd(command: Uint8Array): number {
-  const hasPublishers = (readU32(command, featuresOffset) & publishersFeature) !== 0;
-  return command.length - (hasPublishers ? 8 * publishCount(command) : 0);
+  if ((readU32(command, featuresOffset) & publishersFeature) === 0) return command.length;
+  return command.length - 8 * (command[0] === COMMANDS.publish.code ? 1 : publishCount(command));
 }
 
 function dedupWindowsStart(command: Uint8Array): number {

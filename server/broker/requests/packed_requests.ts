@@ -24,10 +24,12 @@ import {
   publishDetails,
   publishedWith,
   publishesWithResults,
+  publishSessionId,
   type SettleCommand,
   SettleOperation,
   stampPublisher,
   type WireLimits,
+  withPublisher,
 } from "../../../lib/wire/mod.ts";
 import {
   rejectOutcome,
@@ -74,7 +76,11 @@ function publish(link: ClientLink, frame: Frame, shard: Shard, host: ServingHost
   if (!admit(link, frame, shard, demand)) return advanceLogTime(shard, partitionId);
   const startMs = shard.coarseMs;
   const release = shard.admission.hold(demand);
-  shard.propose(frame.payload, (outcome) => {
+  // A session from before the first user has none, but its client has authenticated since.
+  const hasUser = shard.machine.session(publishSessionId(frame.payload))?.user !== undefined;
+  const publisher = hasUser ? undefined : shard.authorizer.publisherOf(link);
+  const command = publisher ? withPublisher(frame.payload, publisher) : frame.payload;
+  shard.propose(command, (outcome) => {
     release();
     if (outcome.kind !== "applied") return rejectOutcome(link, frame, outcome);
     const { reply } = outcome;

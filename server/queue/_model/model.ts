@@ -220,7 +220,7 @@ export class Model implements ModelShard {
     }
     if (this.level < 7 || this.access.users.length === 0) return {};
     const named = command.kind === "publish"
-      ? publisherIdOf(this.sessions.find(command.sessionId)!.user)
+      ? command.publisher ?? publisherIdOf(this.sessions.find(command.sessionId)!.user)
       : command.kind === "fireSchedule"
       ? this.schedules.all.find(({ number }) => number === command.number)!.publisher
       : "publisher" in command && command.publisher;

@@ -183,6 +183,7 @@ export function commandOf(step: CommandStep, model: Model, index: number): Comma
         ...(partitionCount === undefined ? {} : { partitionCount }),
         ...publishDetails(details),
         ...(model.level >= 3 && pickBatch % 3 === 1 ? { failsWhenFull: true } : {}),
+        ...(pickBatch % 4 === 2 ? { publisher: 7 } : {}),
       };
     }
     case "update": {

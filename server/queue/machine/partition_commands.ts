@@ -132,7 +132,9 @@ export function publish(tables: ShardTables, given: PublishCommand, meta: Comman
     term,
     details: stored > admitted ? detailsBelow(admitted, details) : details,
     sessionId,
-    publisher: recordsPublishers(tables) ? publisherIdOf(session.user) : ANY_PUBLISHER,
+    publisher: recordsPublishers(tables)
+      ? command.publisher ?? publisherIdOf(session.user)
+      : ANY_PUBLISHER,
     labels: command.labels,
     members: batchMembers && arrivingMembers(tables, partition, batchMembers, false, admitted),
   }, tables.nowMs);
