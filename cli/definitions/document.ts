@@ -4,7 +4,12 @@
  * @module
  */
 
-import { Document, visit } from "npm:yaml@2.9.1";
+import {
+  DEFAULT_SCALAR_STYLE_RULES,
+  dump,
+  SCALAR_STYLE,
+  type ScalarLayout,
+} from "npm:js-yaml@5.7.1";
 import { countValues } from "../../lib/text/lossless_json.ts";
 import { formatCount } from "../terminal/format.ts";
 import { safeLine } from "../terminal/safe_text.ts";
@@ -87,11 +92,20 @@ function readPlainJson(text: string): Syntax | undefined {
   };
 }
 
-/** Compares without quotes and escapes, because releases differ in the values that they quote. */
+/** Releases differ in how they quote and escape values, so this compares the rest. */
 function hasExportedLayout(text: string, value: unknown): boolean {
-  const layoutOf = (one: string): string => one.replaceAll(/["\\]/g, "").trim();
-  return [writeText(value, "yaml"), writeText(value, "json"), safeLine(JSON.stringify(value))]
-    .map(layoutOf).includes(layoutOf(text));
+  const written = text.trim();
+  if (written.endsWith("\n...")) {
+    return indentationOf(written) === indentationOf(writeText(value, "yaml").trim());
+  }
+  const unquoted = (json: string): string => json.replaceAll(/["\\]/g, "").trim();
+  const json = written.includes("\n") ? writeText(value, "json") : safeLine(JSON.stringify(value));
+  return unquoted(json) === unquoted(written);
+}
+
+/** The value of an explicit key (`? key`) counts as part of that key's line. */
+function indentationOf(yaml: string): string {
+  return yaml.replaceAll(/\n *: /g, "").replaceAll(/((?: |- )*)[^\n]*/g, "$1");
 }
 
 /** The line of the key or item at a path, or else of the closest one that encloses it. */
@@ -102,19 +116,21 @@ function lineAt(place: Place, [part, ...rest]: Path): number {
 
 export function writeText(value: unknown, format: "yaml" | "json"): string {
   if (format === "json") return JSON.stringify(value, null, 2) + "\n";
-  // `compat` quotes words such as `no`, which tools like Helm would read as booleans.
-  const document = new Document(value, { aliasDuplicateObjects: false, compat: "yaml-1.1" });
-  visit(document, {
-    Scalar(_, node) {
-      const needsQuotes = typeof node.value === "string" && plainValueProblem(node.value);
-      if (needsQuotes) node.type = "QUOTE_DOUBLE";
-    },
-  });
-  const yaml = document.toString({
-    blockQuote: false,
-    doubleQuotedAsJSON: true,
-    lineWidth: 0,
-    singleQuote: false,
+  // The default rules quote words such as `no`, which tools like Helm would read as booleans.
+  const scalarStyleRules = [quoteAmbiguous, ...Object.values(DEFAULT_SCALAR_STYLE_RULES)];
+  const yaml = dump(value, {
+    noRefs: true,
+    lineWidth: -1,
+    quoteStyle: "double",
+    maxOutputLength: Infinity,
+    maxDepth: Infinity,
+    scalarStyleRules,
   });
   return `${yaml}...\n`;
+}
+
+/** Keeps each value on one line, and quotes what the reader would report as a mistake. */
+function quoteAmbiguous(layout: ScalarLayout): void {
+  const { value } = layout.node;
+  if (value.includes("\n") || plainValueProblem(value)) layout.style = SCALAR_STYLE.DOUBLE_QUOTED;
 }

@@ -73,6 +73,19 @@ Deno.test("an export without a version is recognized however it was quoted, prin
   }
 });
 
+Deno.test("an export without a version is recognized with the escapes of JSON", () => {
+  const text = String.raw`queues:
+  - name: jobs
+    tags:
+      "a\nkey": "a\u0001\n${"\u2028"}b"
+topics: []
+subscriptions: []
+schedules: []
+...
+`;
+  assertEquals(parseText(text).impliedVersion, 1);
+});
+
 Deno.test("a tidy or generated file with every section is not taken for an export", () => {
   const { queues, ...others } = SECTIONS;
   const contents = [

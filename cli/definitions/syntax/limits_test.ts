@@ -61,3 +61,8 @@ Deno.test("the limits fit the export of a cluster with the most queues and subsc
     assert(total((text) => text.split("\n").length) < VALUES_MAX);
   }
 });
+
+Deno.test("an export can be larger than the 20 MB that the YAML library writes by default", () => {
+  const schedules = Array.from({ length: 400 }, () => ({ body: "a".repeat(60_000) }));
+  assert(writeText({ schedules }, "yaml").length > 24_000_000);
+});

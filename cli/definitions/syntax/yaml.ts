@@ -1,9 +1,6 @@
 /**
  * Reads YAML in linear time, and records the line of each value.
  *
- * `yaml`, which writes exports, is not the parser here: its syntax tree takes 100 MiB per megabyte,
- * and it resolves aliases in quadratic time.
- *
  * @module
  */
 
@@ -20,7 +17,6 @@ import {
   YAML11_SCHEMA,
   YAMLException,
 } from "npm:js-yaml@5.7.1";
-import { CST, Lexer } from "npm:yaml@2.9.1";
 import { formatBytes } from "../../../lib/text/sizes.ts";
 import { DEFINITIONS_LIMIT, DEPTH_MAX, isTooDeep } from "./limits.ts";
 import { foreignSyntax, INVISIBLE_CHARACTER, plainValueProblem } from "./mistakes.ts";
@@ -68,7 +64,7 @@ export function readYaml(written: string): Syntax {
       events = eventsOf(text);
     } catch (error) {
       if ((error as YAMLException).reason !== "deficient indentation") throw error;
-      events = eventsOf(text = respaceBrackets(text));
+      events = eventsOf(text = indentClosingBrackets(text));
     }
     const [document, contents] = events;
     if (document?.type !== EVENT_ID.DOCUMENT) return UNREAD;
@@ -90,23 +86,28 @@ export function readYaml(written: string): Syntax {
   }
 }
 
-/** The library rejects control characters in values, which a stored file may have. */
+/**
+ * The library rejects control characters in values, and tabs between them, which a stored file may
+ * have. Events hold only offsets, so the values still come from the original text.
+ */
 function eventsOf(text: string): Event[] {
-  const printable = text.replaceAll(/[^\P{Cc}\t\n]|[\ufffe\uffff]/gu, "_");
+  const printable = text.replaceAll(/[^\P{Cc}\t\n]|[\ufffe\uffff]/gu, "_")
+    .replaceAll(/(?<=\S) *\t[ \t]*/g, (blanks) => " ".repeat(blanks.length));
   return parseEvents(printable, { maxDepth: DEPTH_MAX });
 }
 
-/**
- * The library rejects two spellings of brackets that a stored file may have: a closing bracket in
- * the column of its key, and a tab between values. This changes only their whitespace.
- */
-function respaceBrackets(text: string): string {
-  const markers: string[] = [CST.DOCUMENT, CST.FLOW_END, CST.SCALAR];
-  const tokens = [...new Lexer().lex(text)].filter((token) => !markers.includes(token));
-  return tokens.map((token, at) => {
-    if (token === "]" || token === "}") return ` ${token}`;
-    return /^[ \t]+$/.test(token) && tokens[at - 1]?.trim() ? " " : token;
-  }).join("");
+/** The library also rejects a closing bracket in the column of its key. */
+function indentClosingBrackets(text: string): string {
+  const indented = text.replaceAll(/\n( *[\]}])/g, "\n $1");
+  let [result, end] = ["", 0];
+  // In a block scalar, the added space would change the value.
+  for (const event of eventsOf(indented)) {
+    if (event.type !== EVENT_ID.SCALAR || event.valueStart < 0) continue;
+    const value = indented.slice(event.valueStart, event.valueEnd);
+    result += indented.slice(end, event.valueStart) + value.replaceAll(/\n ( *[\]}])/g, "\n$1");
+    end = event.valueEnd;
+  }
+  return result + indented.slice(end);
 }
 
 function describeSyntaxError({ reason, mark }: YAMLException, text: string): LineFinding {

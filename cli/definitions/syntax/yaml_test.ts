@@ -1,22 +1,27 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import * as fc from "fast-check";
-import { parseDocument } from "npm:yaml@2.9.1";
 import { parseText } from "../document.ts";
 import { readYaml } from "./yaml.ts";
 
-Deno.test("files are read as the library that writes exports reads them", () => {
-  const texts = [
-    "a: [\n  x,\n]\nb: |\n  {\n  }\nc:\n- d: {\n    e: f\n  }\n",
-    "a:\n  b: { c:\td,\te: f }",
-    "007: 007\n1.50: 1.50\n~: ~\nit''s: 0x1f\ntrue: no",
-    "a: &a { b: 1, c: 2 }\nd: { c: 3, <<: *a }\ne: { '<<': <<, <<<: !!str 5 }",
-    "a: x\x7f\x90\uffffy",
-    "%YAML 1.1\n---\na: no\nb: 1_000",
+Deno.test("files that bend the rules of YAML are read as their authors mean them", () => {
+  const cases: readonly [text: string, value: unknown][] = [
+    [
+      "a: [\n  x, # y\n]\nb: |\n  {\n  }\nc:\n- d: {\n    e: f\n  }\n",
+      { a: ["x"], b: "{\n}\n", c: [{ d: { e: "f" } }] },
+    ],
+    ["a:\n  b: { c:\td,\te: f\tg }", { a: { b: { c: "d", e: "f\tg" } } }],
+    [
+      "007: 007\n1.50: 1.50\n~: ~\nit''s: 0x1f\ntrue: no",
+      { "007": 7, "1.50": 1.5, "~": null, "it''s": 31, true: "no" },
+    ],
+    [
+      "a: &a { b: 1, c: 2 }\nd: { c: 3, <<: *a }\ne: { '<<': <<, <<<: !!str 5 }",
+      { a: { b: 1, c: 2 }, d: { b: 1, c: 3 }, e: { "<<": "<<", "<<<": "5" } },
+    ],
+    ["a: x\x7f\x90\uffffy", { a: "x\x7f\x90\uffffy" }],
+    ["%YAML 1.1\n---\na: no\nb: 1_000", { a: false, b: 1_000 }],
   ];
-  for (const text of texts) {
-    const expected = parseDocument(text, { merge: true, stringKeys: true }).toJS();
-    assertEquals(parseText(text).value, expected, text);
-  }
+  for (const [text, value] of cases) assertEquals(parseText(text).value, value, text);
 });
 
 Deno.test("JSON has the checks of YAML, and its findings have their lines", () => {
