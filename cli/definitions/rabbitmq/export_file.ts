@@ -5,9 +5,13 @@
  * @module
  */
 
+import { BUILT_IN_NAMES } from "../../../server/ports/amqp/topology/exchange_declaration.ts";
 import type { Path } from "../model.ts";
 import { Fields, type Findings, type JsonObject, quoted } from "./fields.ts";
 import { Regex } from "./regex.ts";
+
+/** Each policy and permission is compared with every name of its virtual host. */
+const COMPARISONS_MAX = 50_000_000;
 import { isJsonObject } from "../../../lib/runtime/realms.ts";
 
 export interface Entry {
@@ -117,8 +121,8 @@ class ExportReader {
   /** An export can have the limits of a virtual host twice. */
   readonly #limited = new Set<string>();
   readonly #identities = new Set<string>();
-  /** The names of all queues and exchanges. */
-  readonly #names = new Set<string>();
+  /** The names of the queues and exchanges of each virtual host. */
+  readonly #names = new Map<string, Set<string>>();
   readonly #expressions = new Map<string, Regex>();
   #lacksVhost = false;
 
@@ -172,7 +176,18 @@ class ExportReader {
       }),
     };
     root.finish();
+    this.#checkComparisons([...file.policies, ...file.permissions, ...file.topicPermissions]);
     return file;
+  }
+
+  #checkComparisons(rules: readonly Entry[]): void {
+    const count = rules.reduce((sum, { vhost }) => sum + this.#namesOf(vhost).size, 0);
+    if (count <= COMPARISONS_MAX) return;
+    this.#findings.problem(
+      [],
+      `The policies and permissions need ${count} comparisons with names, and the limit is ` +
+        `${COMPARISONS_MAX}: import one virtual host, or a part of the users, at a time`,
+    );
   }
 
   #entry(fields: Fields): Entry {
@@ -244,7 +259,7 @@ class ExportReader {
     const entry = this.#entry(fields);
     const name = fields.string("name");
     this.#checkUnique(entry.path, kind, name, entry.vhost);
-    this.#names.add(name);
+    this.#namesOf(entry.vhost).add(name);
     return {
       ...entry,
       name,
@@ -275,7 +290,7 @@ class ExportReader {
       ...entry,
       name,
       isOperator,
-      pattern: this.#regex(body.string("pattern")),
+      pattern: this.#regex(fields, body.string("pattern")),
       applyTo: body.string("apply-to", "all"),
       priority: body.number("priority", 0),
       definition: body.object("definition"),
@@ -338,11 +353,18 @@ class ExportReader {
 
   /** In a permission, unlike in a policy, the empty expression matches no name. */
   #permissionRegex(fields: Fields, key: string): Regex {
-    return this.#regex(fields.string(key) || "^$");
+    return this.#regex(fields, fields.string(key) || "^$");
   }
 
-  #regex(source: string): Regex {
-    return this.#expressions.getOrInsertComputed(source, () => new Regex(source, this.#names));
+  #regex(fields: Fields, source: string): Regex {
+    const { vhost } = this.#entry(fields);
+    const create = (): Regex => new Regex(source, this.#namesOf(vhost));
+    return this.#expressions.getOrInsertComputed(JSON.stringify([vhost, source]), create);
+  }
+
+  /** Exports omit the built-in exchanges, but every permission is tested against them. */
+  #namesOf(vhost: string): Set<string> {
+    return this.#names.getOrInsertComputed(vhost, () => new Set(BUILT_IN_NAMES));
   }
 }
 

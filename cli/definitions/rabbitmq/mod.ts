@@ -5,7 +5,6 @@
  * @module
  */
 
-import { VirtualHost } from "../../../server/ports/amqp/common/virtual_host.ts";
 import type { Definitions, PolicyDefinition, ReadDefinitions } from "../model.ts";
 import { type Entry, readExportFile } from "./export_file.ts";
 import { Findings, quoted } from "./fields.ts";
@@ -39,7 +38,7 @@ export function convertRabbitMq(
   const file = readExportFile(value, findings);
   if (problems.length > 0) return { definitions: {}, problems, unmapped, queues: [] };
 
-  const all = Array.from(file.vhosts.keys(), (name) => new VirtualHost(name));
+  const namespaces = Namespace.allOf(file.vhosts.keys());
   const vhosts = new Map<string, ConvertedVhost>();
   const policies: PolicyDefinition[] = [];
   const groups = new Map<readonly Entry[], Map<string, Entry[]>>();
@@ -47,7 +46,7 @@ export function convertRabbitMq(
     const own = <T extends Entry>(entries: readonly T[]): T[] =>
       groups.getOrInsertComputed(entries, () => Map.groupBy(entries, ({ vhost }) => vhost))
         .get(name) as T[] | undefined ?? [];
-    const namespace = new Namespace(name, all);
+    const namespace = namespaces.get(name || "/")!;
     const set = new PolicySet(own(file.policies), namespace, file.version, choices, findings);
     const queues = own(file.queues);
     const translated = policiesForLaterQueues(
@@ -80,7 +79,7 @@ export function convertRabbitMq(
   const topologies = Array.from(vhosts.values(), ({ topology }) => topology);
   const definitions: Definitions = {
     imported: {
-      virtualHosts: new Set(all.map(({ name }) => name)),
+      virtualHosts: new Set(Array.from(vhosts.values(), ({ namespace }) => namespace.name)),
       shadowed: new Map(topologies.flatMap(({ shadowed }) => [...shadowed])),
     },
     policies,

@@ -411,3 +411,16 @@ Deno.test("an imported queue cannot expire before its consumers move", () => {
     /^queues.1: .* --remove-unused 5000ms/,
   ]);
 });
+
+Deno.test("policies are compared only with the names of their virtual host, up to a limit", () => {
+  const problemsOf = (vhostCount: number): readonly Finding[] => {
+    const entries = Array.from({ length: 7_500 }, (_, at) => ({
+      name: `n${at}`,
+      vhost: `v${at % vhostCount}`,
+    }));
+    const policies = entries.map((entry) => ({ ...entry, pattern: "^x$", "apply-to": "streams" }));
+    return convertRabbitMq({ rabbit_version: "4.1.0", queues: entries, policies }).problems;
+  };
+  assertMatch(problemsOf(1)[0]!.message, /comparisons with names, and the limit is 50000000/);
+  assertEquals(problemsOf(750), []);
+});

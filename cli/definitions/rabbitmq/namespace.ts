@@ -23,11 +23,18 @@ export class Namespace extends VirtualHost {
     exchange: new Set(),
   };
 
-  /** @param all Every virtual host of the file. */
-  constructor(name: string, all: readonly VirtualHost[]) {
-    const { prefix, inner } = new VirtualHost(name, all);
-    // The cluster may have virtual hosts that the file does not mention.
-    super(name, all, prefix === "" || inner.length > 0);
+  /** Returns the namespaces of all virtual hosts of a file, by their names. */
+  static allOf(names: Iterable<string>): Map<string, Namespace> {
+    // In this order, the inner virtual hosts directly follow their outer one.
+    const sorted = Array.from(names, (name) => new VirtualHost(name))
+      .sort((a, b) => a.prefix < b.prefix ? -1 : 1);
+    return new Map(sorted.map(({ name, prefix }, at) => {
+      let end = at + 1;
+      while (sorted[end]?.prefix.startsWith(prefix)) end++;
+      const inner = sorted.slice(at + 1, end);
+      // The cluster may have virtual hosts that the file does not mention.
+      return [name, new Namespace(name, inner, prefix === "" || inner.length > 0)];
+    }));
   }
 
   /**
