@@ -655,7 +655,7 @@ Deno.test("a request for encryption or for a policy that denies is rejected", as
   const { QueueUrl } = await sqs(node.url, "CreateQueue", { QueueName: "orders" });
   const cases: readonly [name: string, value: string, reason: string][] = [
     ["KmsMasterKeyId", "alias/aws/sqs", "does not encrypt"],
-    ["SqsManagedSseEnabled", "True", "does not encrypt"],
+    ["SqsManagedSseEnabled", "True", "set the attribute to false"],
     ["Policy", JSON.stringify({ Statement: [ALLOW, DENY] }), "does not enforce"],
     ["Policy", JSON.stringify({ Statement: DENY }), "does not enforce"],
     ["RedriveAllowPolicy", '{"redrivePermission":"denyAll"}', "allowAll"],

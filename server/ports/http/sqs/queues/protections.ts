@@ -13,17 +13,17 @@ export type Policy = Readonly<Record<string, unknown>>;
 
 type Statement = { readonly Sid?: unknown; readonly Effect?: unknown } | null;
 
-const NO_ENCRYPTION =
-  "FlowMQ does not encrypt stored messages. Remove the attribute, and encrypt the nodes' disks.";
+const NO_ENCRYPTION = "FlowMQ does not encrypt stored messages. Encrypt the nodes' disks";
 
 export function checkKmsKey(text: string, name: string): string {
   if (text === "") return text;
-  throw badAttribute(name, NO_ENCRYPTION);
+  throw badAttribute(name, `${NO_ENCRYPTION}, and remove the attribute.`);
 }
 
 export function checkManagedEncryption(text: string, name: string): string {
   if (checkBoolean(text, name) === "false") return "false";
-  throw badAttribute(name, NO_ENCRYPTION);
+  // Removing it is no fix where a Terraform module sets it by default.
+  throw badAttribute(name, `${NO_ENCRYPTION}, and set the attribute to false.`);
 }
 
 export function checkPolicy(text: string, name: string): string {
