@@ -86,13 +86,13 @@ const managedSettings: readonly string[] = [
 type AllGiven = ReadonlyMap<string, ExplicitValue>;
 
 /** Returns the layout saved in the data directory, if any. Rejects flags that contradict it. */
-async function savedLayout(
+function savedLayout(
   values: FlagValues<typeof flags>,
   given: AllGiven,
-): Promise<DevLayout | undefined> {
+): DevLayout | undefined {
   const { data, nodes, shards } = values;
   if (data === undefined) return undefined;
-  const saved = await readLayout(data);
+  const saved = readLayout(data);
   if (saved === undefined) return undefined;
   if (given.has("nodes") && saved.ports.length !== nodes) {
     throw new UsageError(
@@ -307,7 +307,7 @@ export const dev = defineCommand({
     const file: AllGiven = config === undefined ? new Map() : loadSettings(config, nodeSettings);
     const shards = given.has("shards") ? undefined : file.get("shards")?.value;
     const values = typeof shards === "number" ? { ...ownValues, shards } : ownValues;
-    const layout = await savedLayout(values, new Map([...file, ...given])) ?? newLayout(values);
+    const layout = savedLayout(values, new Map([...file, ...given])) ?? newLayout(values);
     if (values.data !== undefined) await writeLayout(values.data, layout);
     const adapters = [
       ...(file.has("http") || file.has("noHttp") ? [] : [withHttp]),

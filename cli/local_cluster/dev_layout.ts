@@ -6,8 +6,10 @@
  * @module
  */
 
+import { type InputLimit, readFileWithin } from "../terminal/bounded_input.ts";
 import { CommandError } from "../terminal/failures.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
+import { exists } from "../terminal/paths.ts";
 import type { NodePorts } from "./ports.ts";
 
 export interface DevLayout {
@@ -16,6 +18,12 @@ export interface DevLayout {
   /** One entry per node. */
   readonly ports: readonly NodePorts[];
 }
+
+const LAYOUT_LIMIT: InputLimit = {
+  bytesMax: 64 * 1024,
+  kind: "a flowmq dev layout file",
+  fix: "choose another directory with --data",
+};
 
 export function layoutPath(directory: string): string {
   return `${directory}/cluster.json`;
@@ -27,15 +35,10 @@ function isPorts(value: unknown): value is NodePorts {
 }
 
 /** Returns the saved layout, or `undefined` if there is none. */
-export async function readLayout(directory: string): Promise<DevLayout | undefined> {
+export function readLayout(directory: string): DevLayout | undefined {
   const path = layoutPath(directory);
-  let text;
-  try {
-    text = await Deno.readTextFile(path);
-  } catch (error) {
-    if (error instanceof Deno.errors.NotFound) return undefined;
-    throw error;
-  }
+  if (!exists(path)) return undefined;
+  const text = new TextDecoder().decode(readFileWithin(path, LAYOUT_LIMIT));
   try {
     const layout = JSON.parse(text) as Partial<DevLayout>;
     const { version, shards, ports } = layout;

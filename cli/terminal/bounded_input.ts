@@ -30,18 +30,21 @@ export function readFileWithin(path: string, limit: InputLimit): Uint8Array {
   const chunks: Uint8Array[] = [];
   try {
     using file = Deno.openSync(path);
-    checkSize(file.statSync().size, path, limit);
-    const chunk = new Uint8Array(CHUNK_BYTES);
+    const { size: statedSize } = file.statSync();
+    checkSize(statedSize, path, limit);
+    // A regular file arrives in one chunk, which is never copied.
+    let chunk = new Uint8Array(statedSize || CHUNK_BYTES);
     for (let count, size = 0; (count = file.readSync(chunk)) !== null;) {
       checkSize(size += count, path, limit);
-      chunks.push(chunk.slice(0, count));
+      chunks.push(count === chunk.length ? chunk : chunk.slice(0, count));
+      chunk = new Uint8Array(CHUNK_BYTES);
     }
   } catch (error) {
     if (error instanceof CommandError) throw error;
     const note = error instanceof Deno.errors.PermissionDenied ? ownerNote(path) : "";
     throw new UsageError(`cannot read ${path}: ${fileFailure(error)}${note}`);
   }
-  return concat(chunks);
+  return chunks.length === 1 ? chunks[0]! : concat(chunks);
 }
 
 /**

@@ -72,6 +72,14 @@ export const rows: readonly ParserRow[] = [
     READ_DEFINITIONS,
     (scale) => yamlQueues(10_000 * scale, "      team: shop\n"),
   ),
+  textRow(
+    "Definitions: a full cluster",
+    "a sample of 100,000 queues and 100,000 subscriptions",
+    READ_DEFINITIONS,
+    (scale) =>
+      yamlQueues(100_000 * scale, "      team: shop\n") + "subscriptions:\n" +
+      repeat(100_000 * scale, (at) => `  - topic: t${at % 100}\n    target: q${at}\n`),
+  ),
   sizeRow(
     "Definitions: size",
     DEFINITIONS_LIMIT.bytesMax,
