@@ -270,6 +270,11 @@ fuzz("a wildcard pattern", fc.tuple(sentence("a b *"), sentence("a b")), ([patte
   assertEquals(matches(pattern, name), expected.test(name));
 });
 
+Deno.test("a published line whose publishedAt is not a string is rejected", () => {
+  const line = { body: "a", publishedAt: { toString: {} } };
+  assertThrows(() => publishedMessage(line), SyntaxError, "publishedAt must be a string");
+});
+
 Deno.test("inputs that invite backtracking or copying take linear time", () => {
   const LENGTH = 120_000;
   const digits = `${"1".repeat(LENGTH)}!`;

@@ -80,6 +80,9 @@ export function publishedMessage(object: unknown): SourceMessage {
   if (options !== undefined && !isJsonObject(options)) {
     throw new SyntaxError("options must be a JSON object");
   }
+  if (typeof publishedAt !== "string") {
+    throw new SyntaxError('publishedAt must be a string, such as "2027-01-31T10:00:00Z"');
+  }
   rejectUnknown("option", Object.keys(options ?? {}), optionNames);
   checkJobId((options as MessageProperties | undefined)?.jobId);
   return {
