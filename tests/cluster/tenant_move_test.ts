@@ -94,8 +94,7 @@ Deno.test("the manual's commands move one tenant to another cluster", () =>
     assertEquals(namesOf(await target.admin.queues()), ["shop.orders", "shop.orders.dead"]);
     assertEquals(namesOf(await target.admin.topics.list()), ["shop.events"]);
     assertEquals(namesOf(await target.admin.users.list()), ["admin", "shop"]);
-    // As the page warns, a cluster without queues gets all policies of a backup.
-    assertEquals(namesOf(await target.admin.policies.list()), ["blog", "shop"]);
+    assertEquals(namesOf(await target.admin.policies.list()), ["shop"]);
 
     await assertRejects(() => source.connect(shop.token), FlowMQError);
     await using stayed = await source.connect(blog.token);

@@ -16,6 +16,7 @@ function proposed(timing: ScheduleTiming, there?: ScheduleTiming): CommandOf<"ad
     calendarMs: Date.UTC(2027, 0),
     clients: { silent: { countPending() {} } },
     pollGuard: { polled() {} },
+    authorizer: { publisherOf: () => undefined },
     machine: {
       identity: () => undefined,
       schedules: {

@@ -16,6 +16,7 @@ import type {
   PartitionPart,
   SnapshotPart,
 } from "../../../format/machine_snapshot.ts";
+import { LargeSet } from "../structures/large_collections.ts";
 import { offsetRanges, OffsetSet } from "../structures/offset_set.ts";
 import { nextOutside, NO_GAPS } from "../structures/offset_gaps.ts";
 import { entriesOf } from "../../../format/transfer.ts";
@@ -188,7 +189,7 @@ export class LiveEntries {
       this.#foundPartly!(lastIndex, positions, count);
     };
     const reportMessages = (end: number): void => {
-      const positions = new Set<number>();
+      const positions = new LargeSet<number>();
       for (let at = known.next(lastOffset, end); at < end; at = known.next(at + 1, end)) {
         positions.add(at - lastOffset);
       }
