@@ -35,6 +35,13 @@ Deno.test("a join token allows only joining, for an hour, and expired ones are c
     const call = (line: string) =>
       flowmq([...line.split(" "), "-s", server, "--secure-dir", admin]);
 
+    // The command that cluster add prints must work as it is.
+    const plan = await call("cluster add 127.0.0.4 --dry-run");
+    assertStringIncludes(
+      [plan.stdout, ...plan.stderr].join("\n"),
+      `flowmq secure join-token 127.0.0.4 -s ${server} --secure-dir ${admin} > join.token`,
+    );
+
     const { code, stdout, stderr } = await call("secure join-token d.example,10.0.0.4");
     assertEquals(code, ExitCode.ok, stderr.join("\n"));
     assertMatch(stdout, /^fmqjoin_[\w-]+\n$/);

@@ -7,6 +7,8 @@
 import { type Client, ErrorCode, FlowMQError, type NodeInfo, type NodeStatus } from "../../mod.ts";
 import { type Leader, leaderOf, type NodeView } from "../../lib/health/cluster_health.ts";
 import { TlsError } from "../../lib/runtime/tls_failure.ts";
+import { hasCode } from "../../client/internal.ts";
+import { UnexpectedTlsError } from "../../lib/wire/mod.ts";
 import { causesOf, CommandError } from "../terminal/failures.ts";
 import type { LocalNode } from "../local_cluster/local_node.ts";
 import { sleep, waitForCount } from "../terminal/waiting.ts";
@@ -30,6 +32,12 @@ function treatAsDown(error: unknown): undefined {
   if (error instanceof FlowMQError && error.code === ErrorCode.permissionDenied) throw error;
 }
 
+/** Whether a node has responded at its address, but rejects this client's TLS settings or token. */
+function isRefusal(error: unknown): error is Error {
+  return error instanceof TlsError || error instanceof UnexpectedTlsError ||
+    hasCode(error, ErrorCode.loginRequired, ErrorCode.loginFailed);
+}
+
 /**
  * Requests the status of every node, at every address reported for it. Nodes that do not respond
  * are then queried through those that do, because with port mapping or a tunnel, a healthy node may
@@ -47,7 +55,7 @@ export async function viewNodes(
   const statuses = new Map<number, NodeStatus>();
   /** The node that responded at each address. */
   const nodeAt = new Map<string, number>();
-  const tlsErrors = new Map<string, string>();
+  const refusals = new Map<string, string>();
   const addresses = new Map(nodes.map(({ id, address }) => [id, address]));
   const queried = new Set<string>();
   const query = async (address: string | null): Promise<void> => {
@@ -65,8 +73,8 @@ export async function viewNodes(
       await Promise.all([status.address, ...peers.map((peer) => peer.address)].map(query));
     } catch (error) {
       treatAsDown(error);
-      const refusal = causesOf(error).find((one) => one instanceof TlsError);
-      if (refusal !== undefined) tlsErrors.set(address, refusal.message);
+      const refusal = causesOf(error).find(isRefusal);
+      if (refusal !== undefined) refusals.set(address, refusal.message);
     }
   };
   await Promise.all([...servers, ...addresses.values()].map(query));
@@ -94,7 +102,7 @@ export async function viewNodes(
       // Check which node responded there, because two nodes may advertise the same loopback
       // address.
       isReachable: nodeAt.get(address ?? "") === id,
-      refusal: tlsErrors.get(address ?? ""),
+      refusal: refusals.get(address ?? ""),
     };
   });
 }

@@ -13,7 +13,21 @@ import {
   unsecuredPorts,
 } from "../../server/broker/listeners/port_security.ts";
 import { shellWord } from "../../lib/text/shell.ts";
+import { exists } from "../terminal/paths.ts";
 import type { NodeAddressing } from "./node_addressing.ts";
+
+/** Certificates come after the upgrade, because the previous version cannot make TLS optional. */
+export const SECURING_STEPS: readonly string[] = [
+  "First run the new version with --insecure on all nodes, restarting one at a time. If the " +
+  "cluster has users but no peer secret, also add --peer-secret-file with flowmq-secure/" +
+  "peer.secret from step 1. Once the upgrade is finalized, secure the cluster without downtime:",
+  "1. Run flowmq secure init --nodes HOST,HOST,HOST. Nodes keep any security flags they have.",
+  "2. If the cluster has no users, give flowmq-secure/admin.token to all clients.",
+  "3. One node at a time: copy its folder into its data directory as secure, and restart it with " +
+  "--insecure. Wait until flowmq cluster status exits with 0.",
+  "4. Switch all clients to TLS, with flowmq-secure/ca.pem.",
+  "5. Restart the nodes one at a time without --insecure.",
+];
 
 /** The listen addresses of a node. The default HTTP port is on the host of `listen`. */
 export interface PortSettings {
@@ -49,6 +63,15 @@ export function unsecuredPortProblem(
 ): string | undefined {
   const [port] = unsecuredPorts(nodePorts(settings), protection);
   if (port === undefined) return undefined;
+  const { nodeId, cluster, data } = settings;
+  // A member that is secured on its own would lose its peers.
+  if (port.kind !== "plaintext" && (nodeId === 0 || cluster.length > 1) && exists(`${data}/meta`)) {
+    return [
+      `${describeUnsecured(port)}. If the other members are secured, copy this node's folder ` +
+      `from flowmq secure init to ${data}/secure. Otherwise:`,
+      ...SECURING_STEPS,
+    ].join("\n");
+  }
   const fix = port.kind === "plaintext"
     ? "Use --amqp, which has TLS on a secured node"
     : securingCommands(settings, port.address);
@@ -64,8 +87,8 @@ function securingCommands(settings: NodeSettings, exposed: Address): string {
   );
   const host = named?.hostname ?? Deno.hostname();
   if (nodeId === 0) {
-    return `Create a join token with: flowmq secure join-token ${host}, and pass it with ` +
-      "--join-token-file";
+    return `Create a join token with: flowmq secure join-token ${host} -s MEMBER --secure-dir ` +
+      "flowmq-secure, and pass it with --join-token-file";
   }
   const hosts = new Set(cluster.map((one) => one.id === nodeId ? host : one.peerAddress.hostname));
   const commands = `flowmq secure init --nodes ${[...hosts].join(",")} && ` +

@@ -1,4 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
+import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
+import { DataDirectory } from "../../storage/mod.ts";
 import { flowmq, withDirectory } from "../_testing.ts";
 import { ExitCode } from "../terminal/exit_codes.ts";
 
@@ -27,3 +29,14 @@ Deno.test("flowmq serve refuses an unsecured port beyond loopback, and creates n
     assertEquals([...Deno.readDirSync(directory)], []);
   });
 });
+
+Deno.test("an unsecured member with data gets the steps that secure a running cluster", () =>
+  withDirectory(async (data) => {
+    const { files, random } = denoNodeRuntime();
+    (await DataDirectory.open(files, data, { nodeId: 1, pid: Deno.pid, random })).close();
+    const { code, stderr } = await flowmq(
+      ["serve", "--data", data, "--node", "1", "--cluster", `1=${HOST}:1,2=192.0.2.2:1`],
+    );
+    assertEquals(code, ExitCode.usage);
+    assertMatch(stderr.join("\n"), /First run .* with --insecure[^]*5\. Restart the nodes/);
+  }));

@@ -30,7 +30,7 @@ export interface NodeView {
   readonly status: NodeStatus | undefined;
   /** Whether the node responded at its own address, not only through another node. */
   readonly isReachable: boolean;
-  /** The certificate error that prevents connecting to its address, if any. */
+  /** The TLS or authentication error that prevents connecting to its address, if any. */
   readonly refusal: string | undefined;
 }
 

@@ -26,6 +26,7 @@ import { versionsOf } from "../../messages/cluster_versions.ts";
 import { MemberChanges } from "../../messages/member_changes.ts";
 import { additionProblem, nodeAt, replacementProblem } from "../../messages/member_checks.ts";
 import { formatNodeIds } from "../../../lib/text/counts.ts";
+import { shellWord } from "../../../lib/text/shell.ts";
 import { parseInteger } from "../../flags/flag_values.ts";
 import { switchFlag } from "../../flags/flags.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
@@ -331,7 +332,7 @@ function warnIfFinalizing(
 function instructions(
   { list, views }: Cluster,
   address: string,
-  { secureDir, token, tokenFile }: CommonValues,
+  { server, secureDir, token, tokenFile }: CommonValues,
 ): string[] {
   const { hostname, port } = parseAddress(address);
   const known = views.flatMap(({ status, address }) =>
@@ -362,6 +363,10 @@ function instructions(
     ? formatAddress({ hostname, port: port - 2 })
     : defaultAddress;
   const isSecured = [secureDir, token, tokenFile].some((one) => one !== undefined);
+  const access = [
+    ...["-s", server.join(","), "--secure-dir", secureDir ?? "flowmq-secure"],
+    ...(tokenFile === undefined ? [] : ["--token-file", tokenFile]),
+  ].map(shellWord).join(" ");
   const serve = [
     "flowmq serve --data DIR",
     `--listen ${listen}`,
@@ -379,7 +384,7 @@ function instructions(
     ...(isSecured
       ? [
         "create a join token where the folder of flowmq secure init is, and copy it to the new machine:",
-        `  (umask 077; flowmq secure join-token ${hostname} > join.token)`,
+        `  (umask 077; flowmq secure join-token ${hostname} ${access} > join.token)`,
       ]
       : []),
     "start the new node on that machine, with an empty data directory:",

@@ -177,8 +177,9 @@ function openAccessNotes({ nodes }: ClusterHealth): string[] {
   return [...open.length > 0 ? [peerNote] : [], ...openClientNotes(nodes)];
 }
 
-function openClientNotes(nodes: readonly NodeHealth[]): string[] {
-  if (!nodes.some(({ status }) => status?.isExposed)) return [];
+/** A starting node serves no queue and has not loaded the users, so it does not count. */
+export function openClientNotes(nodes: readonly Pick<NodeHealth, "state" | "status">[]): string[] {
+  if (!nodes.some(({ state, status }) => status?.isExposed && state !== "starting")) return [];
   return [
     "Any client that reaches the cluster can read and change every queue. Require authentication with: flowmq user add NAME --allow admin",
   ];

@@ -10,6 +10,8 @@ import { Renewable } from "../../../lib/runtime/renewable.ts";
 import { flowmq, withNode } from "../../_testing.ts";
 import { createAuthority, createCertificate } from "../../node/certificates.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
+import { hashToken } from "../../../lib/wire/mod.ts";
+import { openClientNotes } from "./cluster_status.ts";
 import { freePort } from "../../local_cluster/ports.ts";
 
 Deno.test("a cluster is healthy even if its advertised addresses are unreachable from the client", async () => {
@@ -132,4 +134,23 @@ Deno.test("the status fails while the renewal of a certificate is overdue", asyn
     { peerTls, peerSecret: "secret" },
     TestCluster.startOnSockets,
   );
+});
+
+Deno.test("the status reports a node that requires a token, and does not suggest --advertise", async () => {
+  await using cluster = await TestCluster.start(3);
+  await cluster.stopNode(3);
+  await cluster.leader();
+  await cluster.startNode(3, { adminTokenHash: hashToken("admin") });
+  const status = () => flowmq(["cluster", "status", "-s", cluster.server(1)]);
+  await until("all nodes take part", async () => (await status()).code === ExitCode.ok);
+  const { stdout } = await status();
+  assertMatch(stdout, /^Node 3 at \S+ is unusable from this machine: .*token/m);
+  assertEquals(stdout.includes("--advertise"), false);
+});
+
+Deno.test("a starting node without credentials does not make the cluster count as open", async () => {
+  await using cluster = await TestCluster.start(1);
+  const status = { ...cluster.nodes.get(1)!.status(), isExposed: true };
+  assertEquals(openClientNotes([{ state: "starting", status }]), []);
+  assertEquals(openClientNotes([{ state: "up", status }]).length, 1);
 });
