@@ -172,7 +172,8 @@ Deno.test("backups and restores account for messages in transit", (t) =>
         for (const flags of ["copy --dry-run", "copy", "live --replace"]) {
           const { skippedMessages, notes } = await f.restore(`--as topic:${flags}`);
           assertEquals(skippedMessages, COUNT);
-          assertMatch(notes, /skipped the saved subscribers of "topic:\w+", .*: "topic-f"/);
+          // The backup has the topic alone, and so none of its subscriptions.
+          assertEquals(notes.includes("skipped the saved subscribers"), false);
           assertMatch(notes, /skipped the fallback of "topic:\w+", .*: "topic-f"/);
           assertEquals(notes.includes("keeps its current subscriptions"), flags.includes("live"));
         }

@@ -246,6 +246,31 @@ Deno.test("backup --queue rejects a QUEUE.dead that another queue uses, unless i
     assertEquals((await call([...backup, "--queue", "ours.dead"])).code, ExitCode.ok);
   }));
 
+Deno.test("backup --queue rejects the dead letters that a deleted queue has left in QUEUE.dead", () =>
+  withBackup(async (call, client, path) => {
+    await client.createQueue("ours");
+    await client.createQueue("theirs", { deadLetterQueue: "ours.dead" });
+    const theirs = client.queue("theirs");
+    await theirs.publish("secret");
+    await theirs.settle([{ leaseId: (await theirs.receive())[0]!.leaseId, operation: "reject" }]);
+    await until("it is dead-lettered", async () => (await theirs.deadLetters()).length === 1);
+    await client.deleteQueue("theirs");
+    const assertRejected = async () => {
+      for (const pattern of ["ours", "ours*"]) {
+        const { stderr } = await call(["backup", `${path}.2`, "--queue", pattern]);
+        assertMatch(stderr.join(), /"ours.dead" has dead letters of queue "theirs"/);
+      }
+    };
+    await assertRejected();
+    const named = ["backup", `${path}.3`, "--queue", "ours", "--queue", "ours.dead"];
+    assertEquals((await call(named)).code, ExitCode.ok);
+    // A restore stores the dead letter in another kind of entry.
+    assertEquals((await call(["restore", `${path}.3`, "--replace"])).code, ExitCode.ok);
+    await assertRejected();
+    await client.queue("ours.dead").purge();
+    assertEquals((await call(["backup", `${path}.2`, "--queue", "ours"])).code, ExitCode.ok);
+  }));
+
 Deno.test("import --producer does not skip the lines of another file", () =>
   withNode(async (call) => {
     for (const body of ["a", "b", "b"]) {

@@ -117,6 +117,8 @@ async function mingle(client: Client, random: Random): Promise<string> {
     const routingKey = random.pick(TENANTS);
     return { routingKey, body: mark(routingKey) };
   }));
+  const filter = { name: mark(THEIRS), headers: { customer: mark(THEIRS) } };
+  await client.topic(`${OURS}.events`).subscribe(`${THEIRS}.feed`, filter);
   // A member of their batch fans out to us. The copy has neither its ticket nor its key.
   await client.createQueue(`${THEIRS}.hub`, { feeds: [{ queue: `${OURS}.full` }] });
   const batch = await client.batches.create({ completion: { queue: `${THEIRS}.done`, body: "" } });

@@ -149,7 +149,9 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
         }
 
         await client.deleteQueue("eu");
-        await run("restore", some);
+        assertMatch(await run("restore", some), /skipped a subscription of "eu"/);
+        assertEquals(await client.queue("eu").subscriptions(), []);
+        await run("restore", all, "--queue", orders.target, "--replace");
         assertEquals(await orders.subscriptions(), saved);
         assertMatch(await run("restore", all, "--queue", "eu", "--as", "copy"), /no subscriptions/);
         assertEquals(await client.queue("copy").subscriptions(), []);
@@ -164,7 +166,10 @@ Deno.test("topics and subscriptions, through the client", async (t) => {
         assertEquals(await queuesFor(client, "orders", "paid.eu"), ["eu"]);
         assertEquals(await queuesFor(client, "orders", "paid.us"), ["rest"]);
 
-        await run("restore", all, "--queue", orders.target, "--as", "topic:again");
+        assertMatch(
+          await run("restore", all, "--queue", orders.target, "--as", "topic:again"),
+          /skipped the saved subscribers of "topic:again", .*"eu"/,
+        );
         assertEquals(await client.topic("again").subscriptions(), []);
         assertEquals((await client.topic("again").info()).tags, { a: "1" });
       }),

@@ -6,7 +6,7 @@
 
 import type { Restorer } from "../../../server/broker/restore/restoration.ts";
 import type { PlannedQueue, RestoreChoice } from "../../../server/broker/restore/restore_plan.ts";
-import { coreOf, hasCode, Restoration } from "../../../client/internal.ts";
+import { coreOf, hasCode, listSubscriptions, Restoration } from "../../../client/internal.ts";
 import type { Client, QueueInfo } from "../../../mod.ts";
 import { ErrorCode } from "../../../lib/wire/mod.ts";
 import { RESTORE_LEASE_MS } from "../../../lib/wire/messages/restore_messages.ts";
@@ -24,6 +24,7 @@ import { namesOf } from "../../../server/broker/restore/name_list.ts";
 import type { Policy } from "../../../format/queue_info.ts";
 import { revocationOf } from "../../../server/queue/tables/revocations.ts";
 import { Policies } from "../../../server/queue/policies/policies.ts";
+import { checkAddedRoutes } from "../../backup/restored_routes.ts";
 import { deleteQueues, runRestore } from "../../backup/run_restore.ts";
 import { switchFlag, textFlag, textsFlag } from "../../flags/flags.ts";
 import { tokenId } from "../../../server/ports/http/common/json_forms.ts";
@@ -35,7 +36,7 @@ import { ProgressLine } from "../../terminal/progress.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
 import { hasFeature, LEVEL_VERSIONS } from "../../../format/feature_level.ts";
-import { topicNameOf } from "../../../format/topic.ts";
+import { subscriptionKey, topicNameOf } from "../../../format/topic.ts";
 
 type Users = Restorer["users"];
 
@@ -70,7 +71,7 @@ export const restore = clusterCommand({
     }),
     replace: switchFlag({ help: "Atomically replace existing queues of the same names." }),
     force: switchFlag({
-      help: "With --replace, replace even if that discards messages in transit.",
+      help: "With --replace, allow discarding messages in transit, and adding removed routes.",
     }),
     users: switchFlag({ help: "Also restore missing users." }),
     usersOnly: switchFlag({ help: "Restore missing users, and no queues." }),
@@ -115,7 +116,11 @@ export const restore = clusterCommand({
     }
     const result = await withCluster(async (client) => {
       const cluster = new Restoration(coreOf(client));
-      restorer.choose({ ...choice, current: await cluster.entries() });
+      const current = await cluster.entries();
+      const hasTopics = current.some(({ topic }) => topic);
+      const subscriptions = hasTopics ? await listSubscriptions(coreOf(client), {}, {}) : [];
+      const subscribed = new Set(subscriptions.map(subscriptionKey));
+      restorer.choose({ ...choice, current, subscribed });
       const { plan } = restorer;
       const wanted = new Set(plan.queues.map(({ name }) => name));
       const level = await awaitOtherRestores(client, wanted, flags.timeout, terminal);
@@ -159,10 +164,16 @@ export const restore = clusterCommand({
       };
       let effects = await checkInTransit();
       const currentUsers = await client.users.list();
+      const routeWarnings = currentUsers.some(({ allow }) => !allow.includes("admin"))
+        ? checkAddedRoutes(plan, all, subscribed, flags.force)
+        : [];
       const existing = new Set(currentUsers.map(({ name }) => name));
       const missing = restorer.users.filter(({ name }) => !existing.has(name));
       const isEmpty = all.length === abandoned.length && queues.length === 0;
-      const mergesRevocations = hasFeature(level, "revocations");
+      const wantsUsers = flags.users || usersOnly;
+      // A restore of selected queues changes no credentials, wherever its file is from.
+      const mergesRevocations = hasFeature(level, "revocations") &&
+        (queues.length === 0 || wantsUsers);
       // A rebuilt cluster starts with its first admin token. Once that is revoked again, only the
       // admins of the backup can authenticate.
       const losesTokens = mergesRevocations &&
@@ -206,7 +217,6 @@ export const restore = clusterCommand({
         ...mergesRevocations && { revoked: [...restorer.revoked] },
       };
       if (!dryRun) await restoreUsers(client, saved, existing.size === 0, losesTokens);
-      const wantsUsers = flags.users || usersOnly;
       const keptUsers = wantsUsers
         ? restorer.users.length - missing.length - (saved.users.length - users.length)
         : 0;
@@ -214,6 +224,7 @@ export const restore = clusterCommand({
       const userNames = users.map(({ name }) => JSON.stringify(name));
       const warnings = [
         ...replacementWarnings(effects),
+        ...routeWarnings,
         ...policyWarnings([...currentPolicies, ...policies], all, plan.queues),
         ...(isEmpty || wantsUsers) && !knowsRevocations
           ? extraTokens(currentUsers, restorer.users)
@@ -298,7 +309,7 @@ export const restore = clusterCommand({
       ],
       textNotes: [
         policyNames.length === 0 ? undefined : `policies: ${policyNames.join(", ")}`,
-        users === 0 ? undefined : `users, with their tokens: ${userNames.join(", ")}`,
+        users === 0 ? undefined : `users, without any revoked tokens: ${userNames.join(", ")}`,
         isPaused
           ? "queues and schedules are paused: run flowmq queue resume and flowmq queue schedule resume"
           : undefined,

@@ -1,5 +1,6 @@
 import { assertEquals, assertMatch } from "@std/assert";
 import { type Call, type CommandOutcome, withDirectory, withNode } from "../../_testing.ts";
+import { connect } from "../../../mod.ts";
 import { hashToken } from "../../../lib/wire/mod.ts";
 import { MemoryTerminal } from "../../terminal/_memory_terminal.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";
@@ -63,3 +64,63 @@ for (const hasQueue of [false, true]) {
       });
     }));
 }
+
+Deno.test("a restore of selected queues, or of a partial backup, changes no admin token", () =>
+  withDirectory(async (directory) => {
+    let current = "";
+    await withNode(async (call) => {
+      await apply(call, "queues: [name: jobs, name: tenant]");
+      current = (await call(`token add admin FLOWMQ_TOKEN=${FIRST}`)).stdout.trim();
+      await call(`token rm admin ${hashToken(FIRST).slice(0, 12)} FLOWMQ_TOKEN=${current}`);
+      await call(`backup ${directory}/all FLOWMQ_TOKEN=${current}`);
+      await call(`backup ${directory}/tenant --queue tenant FLOWMQ_TOKEN=${current}`);
+    });
+    await withNode(async (call) => {
+      await apply(call);
+      for (const words of ["tenant", "all --queue jobs"]) {
+        const { code, stderr } = await call(`restore ${directory}/${words} FLOWMQ_TOKEN=${FIRST}`);
+        assertEquals(code, ExitCode.ok, stderr.join());
+        assertEquals((await call(`user ls FLOWMQ_TOKEN=${FIRST}`)).code, ExitCode.ok);
+        assertEquals((await call(`user ls FLOWMQ_TOKEN=${current}`)).code, ExitCode.refused);
+      }
+    });
+  }));
+
+Deno.test("a restore does not silently bring back a route that a revocation has removed", () =>
+  withDirectory((directory) =>
+    withNode(async (call, server) => {
+      await apply(call, "- { name: shop, allow: [consume=own] }\nqueues: [name: own]");
+      await using admin = await connect(server, { token: FIRST });
+      await admin.createQueue("hub", { feeds: [{ queue: "own" }] });
+      await admin.topics.create("t");
+      const topic = admin.topic("t");
+      await topic.subscribe("own");
+      await call(`backup ${directory}/b FLOWMQ_TOKEN=${FIRST}`);
+      const restore = async (flags: string) =>
+        (await call(`restore ${directory}/b ${flags} FLOWMQ_TOKEN=${FIRST}`)).stderr.join();
+      for (const flags of ["--replace", "--queue own --replace"]) {
+        assertEquals(/route|skipped/.test(await restore(flags)), false);
+        assertEquals((await topic.subscriptions()).length, 1);
+      }
+
+      await topic.unsubscribe("own");
+      assertMatch(await restore("--queue own --replace"), /skipped a subscription of "own"/);
+      assertMatch(await restore("--replace"), /from "topic:t" to "own" .* nothing was restored/);
+      assertEquals(await topic.subscriptions(), []);
+      await admin.editQueue("hub", { feeds: [] });
+      assertMatch(await restore("--queue hub --replace"), /"hub" to "own" .* nothing was restored/);
+      assertMatch(await restore("--replace --force"), /adds a route from "topic:t" to "own"/);
+      assertEquals((await topic.subscriptions()).length, 1);
+    })
+  ));
+
+Deno.test("restore --users does not claim to restore revoked tokens", () =>
+  withDirectory((directory) =>
+    withNode(async (call) => {
+      await apply(call, "- { name: shop, allow: [login], tokens: [secret: { env: SHOP }] }");
+      await call(`backup ${directory}/b FLOWMQ_TOKEN=${FIRST}`);
+      await call(`user rm shop FLOWMQ_TOKEN=${FIRST}`);
+      const { stderr } = await call(`restore ${directory}/b --users FLOWMQ_TOKEN=${FIRST}`);
+      assertMatch(stderr.join(), /users, without any revoked tokens: "shop"/);
+    })
+  ));

@@ -205,8 +205,8 @@ function selectedPortion(
     case "queues":
       return { ...part, queues: part.queues.filter(({ name }) => isSelected(name)) };
     case "subscriptions": {
-      const subscriptions = part.subscriptions
-        .filter(({ topic, target }) => isSelected(topicTarget(topic)) || isSelected(target));
+      // The name and filter of a subscription belong to its target.
+      const subscriptions = part.subscriptions.filter(({ target }) => isSelected(target));
       return subscriptions.length === 0 ? undefined : { ...part, subscriptions };
     }
     case "transfers":

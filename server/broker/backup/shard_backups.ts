@@ -19,6 +19,7 @@ import type { ClientLink } from "../cluster/client_link.ts";
 import { NO_COPY } from "../../../lib/text/corruption_advice.ts";
 import type { ShardHost } from "../cluster/shard_host.ts";
 import type { RunningShard } from "../common/running_shard.ts";
+import { ForeignDeadLetterError } from "./dead_letter_check.ts";
 import {
   type CapturedKind,
   type CapturePiece,
@@ -27,7 +28,7 @@ import {
 } from "./state_capture.ts";
 
 interface ReadFailure {
-  readonly code: "overloaded" | "messageCorrupt";
+  readonly code: "overloaded" | "messageCorrupt" | "invalidArgument";
   readonly message: string;
 }
 
@@ -171,6 +172,10 @@ export class ShardBackups {
       }
     } catch (error) {
       if (capture.isInvalid) return lost;
+      if (error instanceof ForeignDeadLetterError) {
+        this.#forget(mark);
+        return { code: "invalidArgument", message: error.message };
+      }
       if (this.#shard.reportDamage(error)) {
         // The capture pins the log, which would block the repair.
         this.#forget(mark);

@@ -23,6 +23,7 @@ import {
   type QueueSelector,
   selectedParts,
 } from "./queue_selection.ts";
+import { DeadLetterCheck } from "./dead_letter_check.ts";
 import { EntryReferences } from "./entry_references.ts";
 import { redactedEntry } from "./redacted_entry.ts";
 
@@ -49,6 +50,8 @@ export interface CapturePiece {
 export interface CaptureScope {
   /** Selects queues, and leaves out the users. */
   readonly isChosen?: QueueSelector | undefined;
+  /** The names and patterns behind `isChosen`. */
+  readonly patterns?: readonly string[] | undefined;
   /** Whether the users keep their SQS keys. */
   readonly withKeys: boolean;
 }
@@ -66,6 +69,7 @@ export class StateCapture {
   readonly #live: LiveSetBuilder;
   /** Only for a partial backup. */
   readonly #references: EntryReferences | undefined;
+  readonly #deadLetters: DeadLetterCheck | undefined;
   readonly #parts: Iterator<SnapshotPart>;
   #entries: Iterator<number> | undefined;
   #entriesRead = 0;
@@ -76,7 +80,7 @@ export class StateCapture {
   #lastRead: Promise<unknown> = Promise.resolve();
 
   /** Captures the current state. */
-  constructor(shard: RunningShard, clock: Clock, { isChosen, withKeys }: CaptureScope) {
+  constructor(shard: RunningShard, clock: Clock, { isChosen, patterns, withKeys }: CaptureScope) {
     const { machine, store } = shard;
     this.#shard = shard;
     this.#slices = new Slices(clock);
@@ -89,6 +93,7 @@ export class StateCapture {
     this.messages = messagesIn(machine, partitionIds);
     this.inTransit = inTransitFrom(machine, isChosen);
     this.#references = isChosen && new EntryReferences();
+    this.#deadLetters = isChosen && new DeadLetterCheck(machine, isChosen, patterns);
     this.#live = new LiveSetBuilder(this.#references?.addMessages);
     const parts = isChosen
       ? this.#references!.watch(selectedParts(machine, isChosen))
@@ -110,6 +115,7 @@ export class StateCapture {
    * Reads the next piece: all of the state first, then the entries.
    *
    * @throws {CorruptRecordError} If an entry is corrupt.
+   * @throws {ForeignDeadLetterError} If the piece would have a dead letter of an unselected queue.
    */
   read(kind: CapturedKind): Promise<CapturePiece> {
     const piece = this.#lastRead.then(() => this.#read(kind));
@@ -135,6 +141,7 @@ export class StateCapture {
     const pieces: Uint8Array[] = [];
     for (let bytes = 0; bytes < PIECE_BYTES;) {
       const { done, value } = this.#parts.next();
+      if (!done) this.#deadLetters?.checkPart(value);
       if (!done) bytes += pieces[pieces.push(encodePart(value, true)) - 1]!.length;
       do await this.#slices.step(); while (this.#live.step());
       if (done) return { pieces, isAll: true };
@@ -159,7 +166,9 @@ export class StateCapture {
 
   #redacted(entry: RecordEntry): RecordEntry {
     if (this.#references === undefined) return entry;
-    const data = redactedEntry(entry.data, this.#references.of(entry.index), this.#shard);
+    const references = this.#references.of(entry.index);
+    this.#deadLetters!.checkEntry(entry.data, references);
+    const data = redactedEntry(entry.data, references, this.#shard);
     return data === entry.data ? entry : new RecordEntry(encodeRecords([{ ...entry, data }]), 0);
   }
 }

@@ -62,7 +62,7 @@ function captureState(
       "partition. Save it as flowmq cluster status advises, and select the others with --queue";
     return rejectRequest(link, frame, "shardHalted", message);
   }
-  const scope = { isChosen, withKeys: mayReadKeys(link, shard) };
+  const scope = { isChosen, patterns, withKeys: mayReadKeys(link, shard) };
   shard.backups.requestCapture(mark, link, scope, (captured) => {
     if (typeof captured === "string") return rejectRequest(link, frame, "overloaded", captured);
     const { level, catalog, shardNumbers } = shard.machine;

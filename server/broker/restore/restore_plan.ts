@@ -52,6 +52,8 @@ export interface RestoreChoice {
    * is named explicitly.
    */
   readonly current?: readonly QueueInfo[];
+  /** The keys of the cluster's subscriptions. */
+  readonly subscribed?: ReadonlySet<string>;
 }
 
 /** The requested selection is impossible. */
@@ -118,7 +120,7 @@ export class RestorePlan {
       paused: queue.topic === undefined && (isPaused || queue.paused),
       ...(queue.topic && { topic: restoredTopic(queue.name, queue.topic, names) }),
     }));
-    const links = restoredSubscriptions({ entries: saved, subscriptions }, names, choice.current);
+    const links = restoredSubscriptions({ entries: saved, subscriptions }, names, choice);
     this.subscriptions = links.byEntry;
     const restored = new Set(this.queues.map(({ name }) => name));
     this.warnings = [

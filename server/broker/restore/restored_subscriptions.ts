@@ -1,7 +1,7 @@
 /**
- * Selects the subscriptions that a restore brings along: those from or to a restored queue or
- * topic. The commit drops the ones whose other end does not exist
- * (`server/queue/topics/topics.ts`).
+ * Selects the subscriptions that a restore brings along: those of a restored topic. The commit
+ * drops the ones whose target does not exist (`server/queue/topics/topics.ts`). Any other topic
+ * stays as it is, because it may have lost a subscription in a revocation.
  *
  * A renamed copy gets none. It is for inspection or reprocessing, so it must neither fill up with
  * new messages nor deliver to live queues.
@@ -9,12 +9,12 @@
  * @module
  */
 
-import { topicTarget } from "../../../format/topic.ts";
+import { subscriptionKey, topicTarget } from "../../../format/topic.ts";
 import { isReplyQueue, type QueueInfo, type Subscription } from "../../queue/mod.ts";
 import { namesOf } from "./name_list.ts";
 
 export interface RestoredSubscriptions {
-  /** By the new name of the queue or topic that stages them. */
+  /** By the new name of the topic that stages them. */
   readonly byEntry: ReadonlyMap<string, readonly Subscription[]>;
   readonly warnings: readonly string[];
 }
@@ -22,13 +22,14 @@ export interface RestoredSubscriptions {
 /**
  * @param saved The catalog entries and subscriptions of the backup.
  * @param names The new name of each restored entry, by its name in the backup.
- * @param current The cluster's queues and topics, if they are known.
+ * @param cluster The cluster's entries and the keys of its subscriptions, if they are known.
  */
 export function restoredSubscriptions(
   saved: { readonly entries: readonly QueueInfo[]; readonly subscriptions: Iterable<Subscription> },
   names: ReadonlyMap<string, string>,
-  current: readonly QueueInfo[] | undefined,
+  cluster: { readonly current?: readonly QueueInfo[]; readonly subscribed?: ReadonlySet<string> },
 ): RestoredSubscriptions {
+  const { current, subscribed } = cluster;
   const temporary = new Set(
     saved.entries.filter(({ owner }) => owner !== undefined).map(({ name }) => name),
   );
@@ -62,7 +63,13 @@ export function restoredSubscriptions(
       );
       continue;
     }
-    byEntry.getOrInsertComputed(entry, () => []).push(subscription);
+    if (from !== undefined) byEntry.getOrInsertComputed(from, () => []).push(subscription);
+    else if (!subscribed?.has(subscriptionKey(subscription))) {
+      warnings.add(
+        `skipped a subscription of ${JSON.stringify(target)} to ${JSON.stringify(source)}, ` +
+          "because that topic is not restored. If it is still wanted, subscribe again",
+      );
+    }
   }
   for (const [topic, targets] of skipped) {
     warnings.add(
