@@ -76,6 +76,25 @@ Deno.test("a node with TLS serves plaintext AMQP only at --amqp-plaintext", asyn
   });
 });
 
+Deno.test("with optional TLS, --amqp serves clients with and without it", async () => {
+  const { trust, tls: identity } = await newIdentity();
+  const tls = new Renewable({ ...identity, isOptional: true });
+  await using cluster = await TestCluster.startOnSockets(1, { tls });
+  const node = cluster.nodes.get(1)!;
+  await node.whenServing();
+  const config = { tls, log: silentLogger };
+  const port = (await openAmqpPort(node, cluster.portRuntime, config, { listen: anyPort }))!;
+  await using _port = { [Symbol.asyncDispose]: () => port.close() };
+  for (const [before, scheme] of ["amqp", "amqps"].entries()) {
+    const connection = await amqplib.connect(`${scheme}://127.0.0.1:${port.address.port}`, trust);
+    const channel = await connection.createConfirmChannel();
+    assertEquals((await channel.assertQueue("both")).messageCount, before);
+    channel.sendToQueue("both", Buffer.from("x"));
+    await channel.waitForConfirms();
+    await connection.close();
+  }
+});
+
 Deno.test("a node without TLS rejects --amqp together with --amqp-plaintext", () =>
   withDirectory(async (directory) => {
     const addresses = ["listen", "peer", "amqp", "amqp-plaintext"]

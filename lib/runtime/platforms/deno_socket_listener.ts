@@ -70,7 +70,6 @@ async function* acceptSockets(
   const clientAuthOptions = {
     requestCert: isMutual,
     rejectUnauthorized: false,
-    handshakeTimeout: HANDSHAKE_MS_MAX,
     ...(options.alpnProtocols && { ALPNProtocols: [...options.alpnProtocols] }),
   };
   const server = createServer({ ...context(), ...clientAuthOptions });
@@ -82,7 +81,12 @@ async function* acceptSockets(
   listener.on("connection", (socket: Socket) => {
     const client = formatSocketAddress(socket.remoteAddress, socket.remotePort);
     handshakes.set(client, socket);
-    socket.once("close", () => handshakes.delete(client));
+    // The server's own `handshakeTimeout` does not close the connection.
+    const deadline = setTimeout(() => handshakes.has(client) && socket.destroy(), HANDSHAKE_MS_MAX);
+    socket.once("close", () => {
+      clearTimeout(deadline);
+      handshakes.delete(client);
+    });
     if (handshakes.size <= Math.min(HANDSHAKES_MAX, options.uncountedMax ?? Infinity)) return;
     const [name, oldest] = handshakes.entries().next().value!;
     handshakes.delete(name);
@@ -90,7 +94,7 @@ async function* acceptSockets(
   });
   try {
     if (!isMutual) listener.on("error", (error) => server.emit("error", error));
-    listener.listen(port, hostname, () => tuneListener(port, options));
+    listener.listen({ host: hostname, port }, () => tuneListener(port, options));
     for await (const [socket] of EventEmitter.on(server, "secureConnection", { signal })) {
       // Node exits on an unhandled `error` event. Reads and writes also reject with the error.
       socket.on("error", () => {});
@@ -120,15 +124,14 @@ async function* acceptSockets(
   } finally {
     unwatch();
     listener.close();
+    for (const socket of handshakes.values()) socket.destroy();
   }
 }
 
 /** Passes a connection to the TLS server: for a handshake, or as ready if it is plaintext. */
 function detectTls(socket: Socket, server: Server): void {
   socket.on("error", () => {});
-  socket.setTimeout(HANDSHAKE_MS_MAX, () => socket.destroy());
   socket.once("readable", () => {
-    socket.setTimeout(0);
     const bytes: Uint8Array | null = socket.read();
     if (bytes === null) return void socket.destroy();
     socket.unshift(bytes);

@@ -5,6 +5,7 @@ import {
   createCertificate,
 } from "../../../cli/node/certificates.ts";
 import "../../../tests/load_libc.ts";
+import { until } from "../../../tests/waiting.ts";
 import { denoNodeRuntime } from "./deno_node_runtime.ts";
 import { RefusedStreamError } from "../refused_stream.ts";
 import { Renewable } from "../renewable.ts";
@@ -180,3 +181,35 @@ Deno.test("a port with optional TLS serves clients with and without it", async (
   assert(await plaintext.read(new Uint8Array(1)) === 1);
   for (const stream of [encrypted, plaintext]) stream.close();
 });
+
+for (const kind of ["mutual", "optional"]) {
+  Deno.test(`a port with ${kind} TLS closes a silent client and a truncated handshake`, async () => {
+    const authority = await createAuthority();
+    const settings = { caCerts: [authority.cert], ...await createCertificate(authority, []) };
+    const mode = kind === "mutual" ? { clientCa: authority.cert } : { isOptional: true };
+    await using server = await serve(authority, mode);
+    const deadlines: (() => void)[] = [];
+    const { setTimeout } = globalThis;
+    // The test runs the deadlines itself, instead of waiting for 10 seconds.
+    globalThis.setTimeout = ((callback: () => void, delayMs?: number) => {
+      if (delayMs === 10_000) deadlines.push(callback);
+      return setTimeout(callback, delayMs);
+    }) as typeof setTimeout;
+    try {
+      const established = await server.dial(settings);
+      const silent = await dialer.connect(server.address);
+      const truncated = await dialer.connect(server.address);
+      await truncated.write(new Uint8Array([0x16, 3, 1, 2, 0, 1]));
+      await until("each connection has a deadline", () => deadlines.length === 3);
+      for (let i = 0; i < 3; i++) await ask(established);
+      for (const expire of deadlines) expire();
+      for (const stream of [silent, truncated]) {
+        assert(await stream.read(new Uint8Array(9)).catch(() => null) === null);
+      }
+      await ask(established);
+      for (const stream of [established, silent, truncated]) stream.close();
+    } finally {
+      globalThis.setTimeout = setTimeout;
+    }
+  });
+}
