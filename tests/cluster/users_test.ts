@@ -58,6 +58,16 @@ Deno.test("the last admin cannot be removed, demoted or left without a token", a
   assertEquals(await users.list(), [ann!]);
 });
 
+Deno.test("of two admins who remove themselves at once on different nodes, one remains", async () => {
+  await using cluster = await TestCluster.start(3, size);
+  await using ann = await secure(cluster);
+  const { token } = await ann.users.add("bob", ["admin"]);
+  await using bob = await connect(cluster.server(3), { token });
+  await Promise.allSettled([ann.users.remove("ann"), bob.users.remove("bob")]);
+  const lists = await Promise.all([ann, bob].map(({ users }) => users.list().catch(() => [])));
+  assertEquals(lists.flat().length, 1);
+});
+
 Deno.test("a removed user can no longer publish or receive on any node", async () => {
   await using cluster = await TestCluster.start(3, size);
   await using admin = await secure(cluster);

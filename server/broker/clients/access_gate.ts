@@ -96,6 +96,7 @@ export class AccessGate {
 /** Reads only the first byte, because this runs for every command. */
 function changesUsers(command: Uint8Array): boolean {
   const code = command[0];
-  const { setUser, removeUser, copyUsers } = COMMANDS;
-  return code === setUser.code || code === removeUser.code || code === copyUsers.code;
+  const { setUser, removeUser, copyUsers, restoreUsers } = COMMANDS;
+  return code === setUser.code || code === removeUser.code || code === copyUsers.code ||
+    code === restoreUsers.code;
 }

@@ -126,3 +126,11 @@ Deno.test("AccessGate recognizes every command that changes users", () => {
   assertEquals(knows({ kind: "copyUsers", since: 0, revision: 1, users: [] }), true);
   assertEquals(knows({ kind: "setCalendar", aheadMs: 0 }), false);
 });
+
+Deno.test("requests wait for a restore of users, which can create the first admin", () => {
+  const rig = new Rig();
+  rig.lead(true, true);
+  rig.gate.proposing(encodeCommand({ kind: "restoreUsers", users: [] }));
+  rig.ask("remove that admin");
+  assertEquals(rig.passed, []);
+});
