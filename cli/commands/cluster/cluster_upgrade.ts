@@ -49,9 +49,10 @@ async function inspectCluster(client: Client, servers: readonly string[]) {
 async function inspectPorts(client: Client, servers: readonly string[], tls?: TlsSettings) {
   const { health, versions } = await inspectCluster(client, servers);
   const members = health.leaderless.length > 0 ? [] : await client.cluster.nodes().catch(() => []);
+  const { clusterId } = await client.cluster.metadata();
   const problems = health.nodes.map(({ id, status }) => {
     const peerAddress = members.find(({ nodeId }) => nodeId === id)?.peerAddress;
-    return status === undefined ? [] : unsecuredPortProblems(status, peerAddress, tls);
+    return status === undefined ? [] : unsecuredPortProblems(clusterId, status, peerAddress, tls);
   });
   return { health, versions, unsecured: (await Promise.all(problems)).flat() };
 }
@@ -86,8 +87,8 @@ const clusterUpgradeCheck = clusterCommand({
     "No node may be down, cut off or lagging, the other nodes must form a majority while one " +
     "restarts, and no disk may be nearly full.",
     "A port beyond loopback needs TLS and a credential. For a cluster that lacks them, the " +
-    "command prints the steps that secure it. It cannot see the peer secret or the HTTP and AMQP " +
-    "addresses, so also run flowmq config check on each node.",
+    "command prints the steps that secure it. It cannot see the HTTP and AMQP addresses, or a " +
+    "peer port behind a firewall, so also run flowmq config check on each node.",
     "It also warns if the queues exceed their memory budget.",
   ],
   examples: {
