@@ -57,6 +57,14 @@ Deno.test("a node with a port beyond loopback accepts no client without users, a
     await port.close();
   }));
 
+Deno.test("a node that stops for lack of users fails before it reports that it serves", () =>
+  withNode(async (node) => {
+    const port = node.listen("new", REMOTE, () => Promise.resolve(), { tls: await certificate() });
+    const first = await Promise.race([node.whenServing(), node.failed.then(({ name }) => name)]);
+    await port.close();
+    assertEquals(first, "NoUsersError");
+  }));
+
 Deno.test("the users from flowmq user add are the credential of a port beyond loopback", () =>
   withNode(async (node, server) => {
     await using anonymous = await connect(server);

@@ -129,12 +129,16 @@ export class Admins {
     }
   }
 
+  /** Stops a node that would never accept a client. The leader decides, since a replica may lag. */
+  async requireUsers(): Promise<void> {
+    const { userShard, logins, client, end } = this.#host;
+    if (!logins.needsUsers || !userShard()?.machine.access.isOpen) return;
+    if (await client.hasNoUsers()) end(new NoUsersError());
+  }
+
   async #serve(users: Users): Promise<void> {
-    const { adminTokenHash, adminRequest, logins, client, clusterClock, log, end } = this.#host;
-    // Such a node would never accept a client. The leader decides, because a replica may lag.
-    if (users.isOpen && logins.needsUsers && await client.hasNoUsers()) {
-      return end(new NoUsersError());
-    }
+    const { adminTokenHash, adminRequest, logins, clusterClock, log } = this.#host;
+    await this.requireUsers();
     const request = adminRequest?.();
     if (request === undefined) return;
     const { tokenHash } = request;

@@ -548,13 +548,14 @@ class Node implements RunningNode {
     this.#thread.announcer.announce();
   }
 
-  whenServing(): Promise<void> {
-    return whenServing({
+  async whenServing(): Promise<void> {
+    await whenServing({
       clock: this.#runtime.clock,
       shards: this.#ownShards.list(),
       hasPeers: this.#members.others.length > 0,
       isStopping: () => this.#isStopping,
     });
+    await this.#admins.requireUsers();
   }
 
   stop(): Promise<void> {
