@@ -147,6 +147,8 @@ export interface DataDirectoryMeta {
    * all members have had the peer secret, so a peer without it is never admitted again.
    */
   readonly peerPort?: "needsSecret" | "closed";
+  /** All members have connected with TLS, so `--insecure` no longer makes it optional for peers. */
+  readonly isPeerTlsRequired?: boolean;
   readonly split?: SplitRecord;
 }
 
@@ -430,6 +432,7 @@ export class DataDirectory {
       | "stoppedProcess"
       | "isPeerOnListenHost"
       | "peerPort"
+      | "isPeerTlsRequired"
     >,
   ): Promise<void> {
     const names = Object.keys(facts) as (keyof typeof facts)[];

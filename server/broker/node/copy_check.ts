@@ -121,7 +121,7 @@ function isSame(a: ClusterMember, b: ClusterMember): boolean {
 export async function probe(
   config: NodeConfig,
   runtime: NodeRuntime,
-  { clusterId, firstShards = 1, members }: DataDirectoryMeta,
+  { clusterId, firstShards = 1, members, isPeerTlsRequired = false }: DataDirectoryMeta,
   { id, peerAddress }: { readonly id: NodeId; readonly peerAddress: Address },
   timeout: AbortController = new AbortController(),
 ): Promise<PeerConnectionError | undefined> {
@@ -130,7 +130,8 @@ export async function probe(
   const claimedId = clusterId ?? clusterIdOf(config.cluster, firstShards);
   const timer = runtime.clock.setTimeout(() => timeout.abort(), PROBE_MS_MAX);
   try {
-    const stream = await peerDialer(config, runtime).connect(peerAddress, timeout.signal);
+    const dialer = peerDialer(config, runtime, () => isPeerTlsRequired);
+    const stream = await dialer.connect(peerAddress, timeout.signal);
     try {
       new FrameWriter(stream).send(encodePeerHello({
         protocol: peerProtocolVersion,

@@ -67,12 +67,13 @@ export class NodePeers {
     this.#host = host;
     this.#addresses = new PeerAddresses(host.members, config.cluster, host.avoided);
     const { members, directory, failure } = host;
-    this.guard = new PeerGuard(config, directory.meta.peerPort, {
+    this.guard = new PeerGuard(config, directory.meta, {
       members,
       hasUsers: () => this.#receivers.thread.userShard?.machine.access.isOpen === false,
       hasProvedSecret: (peer) => this.network.hasProvedSecret(peer),
-      changed: (peerPort) => {
-        directory.setOrigin({ peerPort }).catch((error) => failure.fail(error));
+      usesTls: (peer) => this.network.usesTls(peer),
+      changed: (state) => {
+        directory.setOrigin(state).catch((error) => failure.fail(error));
         this.network.dropUnproved();
         this.#receivers.thread.announcer.announce();
       },
@@ -86,7 +87,7 @@ export class NodePeers {
         clock: () => this.#receivers.thread.clusterView.clusterClock.reading,
         waitingBytesMax: peerBytesMax(memoryLimitOf(config, runtime)),
       },
-      { ...runtime, dialer: peerDialer(config, runtime) },
+      { ...runtime, dialer: peerDialer(config, runtime, () => this.guard.requiresTls) },
       this.#events(),
       host.log,
       peerProofs(config, runtime),
@@ -116,6 +117,7 @@ export class NodePeers {
       received: (from, frame) => this.#receive(from, frame),
       connectionChanged: (event, node) => this.#onConnectionChange(event, node),
       admitsUnproved: () => this.guard.admitsUnproved,
+      requiresTls: () => this.guard.requiresTls,
       told: (from, clock, askedMs) => {
         const { thread, threads } = this.#receivers;
         const difference = thread.clusterView.clusterClock.onReading(from, askedMs, clock);

@@ -10,16 +10,23 @@ import type { NodeConfig } from "../common/config.ts";
 import { PeerProofs } from "./peer_proof.ts";
 
 /**
- * Dials peers, with TLS and the current CA certificates if configured. If TLS is optional, a peer
- * that has no certificate yet is dialed again in plaintext.
+ * Dials peers, with TLS and the current CA certificates if configured.
+ *
+ * @param requiresTls While this is false and TLS is optional, a peer that has no certificate yet is
+ *   dialed again in plaintext.
  */
-export function peerDialer({ peerTls }: NodeConfig, { dialer, tlsDialer }: NodeRuntime): Dialer {
+export function peerDialer(
+  { peerTls }: Pick<NodeConfig, "peerTls">,
+  { dialer, tlsDialer }: NodeRuntime,
+  requiresTls: () => boolean = () => true,
+): Dialer {
   if (peerTls === undefined) return dialer;
   return {
     connect(address, signal) {
       const { caCerts, isOptional } = peerTls.current;
       return tlsDialer!({ caCerts }).connect(address, signal).catch((error) => {
-        if (!(isOptional && error instanceof TlsError && error.isPlaintext)) throw error;
+        const isPlaintext = error instanceof TlsError && error.isPlaintext;
+        if (!isPlaintext || !isOptional || requiresTls()) throw error;
         return dialer.connect(address, signal);
       });
     },

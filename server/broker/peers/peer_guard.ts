@@ -1,13 +1,14 @@
 /**
- * Decides whether a node exchanges data with peers that lack the peer secret.
+ * Decides whether a node exchanges data with peers that lack the peer secret or TLS.
  *
  * Beyond loopback, that needs `--insecure`, and ends for good:
  *
  * - A node without a credential stops as soon as the cluster has users.
  * - A node with the secret stops once all members have proved it, or once a member that proves it
  *   has stopped. Until then, the members can get the secret by a rolling restart.
+ * - A node with a certificate requires TLS once all members have connected with it.
  *
- * The data directory records both, because a node that has just started knows neither its users nor
+ * The data directory records these, because a node that has just started knows neither its users nor
  * which members have the secret.
  *
  * @module
@@ -19,15 +20,17 @@ import type { DataDirectoryMeta } from "../../../storage/mod.ts";
 import type { Members } from "../cluster/members.ts";
 import type { NodeConfig } from "../common/config.ts";
 
-type PeerPort = DataDirectoryMeta["peerPort"];
+type GuardState = Pick<DataDirectoryMeta, "peerPort" | "isPeerTlsRequired">;
 
 export interface GuardHost {
   readonly members: Members;
   hasUsers(): boolean;
   /** Whether a peer has proved the secret on its current connection. */
   hasProvedSecret(peer: NodeId): boolean;
+  /** Whether a peer's current connection uses TLS. */
+  usesTls(peer: NodeId): boolean;
   /** Stores, enforces and announces a new state. */
-  changed(peerPort: NonNullable<PeerPort>): void;
+  changed(state: GuardState): void;
 }
 
 export class PeerGuard {
@@ -35,11 +38,13 @@ export class PeerGuard {
   readonly #host: GuardHost;
   /** The peers whose last announcement reported an open port. */
   readonly #openPeers = new Set<NodeId>();
-  #peerPort: PeerPort;
+  #peerPort: GuardState["peerPort"];
+  #isTlsRequired: boolean;
 
-  constructor(config: NodeConfig, stored: PeerPort, host: GuardHost) {
+  constructor(config: NodeConfig, stored: GuardState, host: GuardHost) {
     this.#config = config;
-    this.#peerPort = stored;
+    this.#peerPort = stored.peerPort;
+    this.#isTlsRequired = stored.isPeerTlsRequired ?? false;
     this.#host = host;
   }
 
@@ -51,6 +56,11 @@ export class PeerGuard {
     const needsSecret = this.#peerPort !== undefined || adminTokenHash !== undefined ||
       this.#host.hasUsers();
     return !needsSecret || !this.#isExposed;
+  }
+
+  /** Whether a peer must use TLS in both directions, even with `--insecure`. */
+  get requiresTls(): boolean {
+    return this.#isTlsRequired && this.#config.peerTls !== undefined;
   }
 
   /** Whether a process on another machine could take a member's place. */
@@ -78,21 +88,28 @@ export class PeerGuard {
     if (isPeerPortOpen) this.#openPeers.add(from);
     else this.#openPeers.delete(from);
     if (!isPeerPortOpen && this.#host.hasProvedSecret(from)) this.#change("closed");
-    else this.check();
+    this.check();
   }
 
   /** Call periodically. */
   check(): void {
-    const { members, hasUsers, hasProvedSecret } = this.#host;
+    const { members, hasUsers, hasProvedSecret, usesTls, changed } = this.#host;
+    // A node without a certificate resets the record, so that TLS can be rolled out again.
+    const isPeerTlsRequired = this.#config.peerTls !== undefined &&
+      (this.#isTlsRequired || members.others.every(usesTls));
+    if (isPeerTlsRequired !== this.#isTlsRequired) {
+      this.#isTlsRequired = isPeerTlsRequired;
+      changed({ isPeerTlsRequired });
+    }
     if (this.#peerPort === "closed") return;
     if (this.#config.peerSecret !== undefined) {
       if (members.others.every(hasProvedSecret)) this.#change("closed");
     } else if (hasUsers()) this.#change("needsSecret");
   }
 
-  #change(peerPort: NonNullable<PeerPort>): void {
+  #change(peerPort: NonNullable<GuardState["peerPort"]>): void {
     if (peerPort === this.#peerPort || !this.#isExposed) return;
     this.#peerPort = peerPort;
-    this.#host.changed(peerPort);
+    this.#host.changed({ peerPort });
   }
 }

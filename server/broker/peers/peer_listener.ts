@@ -136,6 +136,12 @@ export class PeerListener {
     return this.#incoming.has(from);
   }
 
+  /** Whether a peer's active connection uses TLS. */
+  usesTls(from: NodeId): boolean {
+    const connection = this.#incoming.get(from);
+    return connection !== undefined && isSecured(connection);
+  }
+
   /** The client address from a peer's last hello. */
   clientAddress(id: NodeId): string | undefined {
     return this.#clientAddresses.get(id);
@@ -364,7 +370,7 @@ export class PeerListener {
       if (address !== undefined) this.#host.invite(hello.nodeId, address);
       else if (cluster.hello.uid === undefined) return this.#reject(connection, needsJoin(hello));
     }
-    const reason = this.#rejectionReason(hello);
+    const reason = this.#rejectionReason(connection, hello);
     if (hello.probeOf !== undefined) this.#host.events.probed?.(hello.probeOf, hello);
     if (hello.probeOf !== undefined && reason === sameNumberReason(hello.nodeId)) {
       return this.#respondToProbe(connection, hello.probeOf, reason);
@@ -460,7 +466,7 @@ export class PeerListener {
   }
 
   /** Returns why a hello must be rejected; `undefined` if it is acceptable. */
-  #rejectionReason(hello: PeerHello): string | undefined {
+  #rejectionReason(connection: PeerConnection, hello: PeerHello): string | undefined {
     const { identity: { nodeId: self, thread = 0, cluster }, proofs, outgoing } = this.#host;
     const { nodeId, to = self } = hello;
     if (hello.protocol !== peerProtocolVersion) {
@@ -485,7 +491,9 @@ export class PeerListener {
       return `Node ${nodeId} is not in the --cluster list of node ${self}`;
     }
     const hasChallenge = hello.challenge !== undefined;
-    if (hasChallenge ? proofs !== undefined : this.#host.admitsUnproved(nodeId)) return undefined;
+    const isAdmitted = hasChallenge ? proofs !== undefined : this.#host.admitsUnproved(nodeId);
+    const lacksTls = this.#host.events.requiresTls?.() && !isSecured(connection);
+    if (isAdmitted && !lacksTls) return undefined;
     if (!hasChallenge && proofs === undefined) return needsSecret(self);
     const [secured, open] = proofs === undefined ? [nodeId, self] : [self, nodeId];
     return `Node ${secured} was started with certificates or a secret (--peer-tls-cert, ` +
@@ -556,6 +564,11 @@ export function sameNumberReason(node: NodeId): string {
 export function needsSecret(node: NodeId): string {
   return `Node ${node} has no peer secret, which a cluster with users or a closed peer port ` +
     "requires: restart it with --peer-secret-file, or with its folder from flowmq secure init";
+}
+
+/** A caller shows no certificate, so TLS protects only together with the challenge. */
+function isSecured({ stream, hello }: PeerConnection): boolean {
+  return stream.isTls === true && hello?.challenge !== undefined;
 }
 
 function wrongAddressReason(self: NodeId, to: NodeId | undefined): string {

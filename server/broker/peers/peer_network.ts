@@ -66,6 +66,8 @@ export interface PeerEvents {
   connectionChanged(event: PeerEvent, peer: NodeId): void;
   /** Whether a peer needs no proof of the secret. @default {only if this node has no proofs} */
   admitsUnproved?(peer: NodeId): boolean;
+  /** Whether a caller needs TLS and a certificate, even if the port accepts plaintext. */
+  requiresTls?(): boolean;
   /** A peer has sent a clock reading. `askedMs` is when it was requested, in monotonic time. */
   told?(from: NodeId, clock: PeerClock, askedMs: number): void;
   /** A peer has announced its address. */
@@ -256,6 +258,11 @@ export class PeerNetwork implements PeerConnections {
   /** Whether a peer has proved the secret on its active connection. */
   hasProvedSecret(id: NodeId): boolean {
     return this.#proofsFor(id)?.hasSecret === true && this.hasIncoming(id);
+  }
+
+  /** Whether a peer's active connection uses TLS. */
+  usesTls(id: NodeId): boolean {
+    return this.#listener.usesTls(id);
   }
 
   /** Disconnects the peers that have not proved the secret, unless they are still admitted. */
