@@ -8,8 +8,8 @@
  *   has stopped. Until then, the members can get the secret by a rolling restart.
  * - A node with a certificate requires TLS once all members have connected with it.
  *
- * The data directory records these, because a node that has just started knows neither its users nor
- * which members have the secret.
+ * The data directory records these, because a node that has just started knows neither its users
+ * nor the credentials of the other members.
  *
  * @module
  */
