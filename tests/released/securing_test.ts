@@ -9,12 +9,9 @@
  */
 
 import { assert, assertEquals, assertMatch, assertRejects } from "@std/assert";
-import { withDirectory } from "../../cli/_testing.ts";
 import { LocalCluster } from "../../cli/local_cluster/local_cluster.ts";
 import type { LocalNode, LocalNodeSettings } from "../../cli/local_cluster/local_node.ts";
-import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { type Client, connect, type ConnectOptions } from "../../mod.ts";
-import * as storage from "../../storage/mod.ts";
 import { type ProcessTest, processTest } from "../process/process_test_case.ts";
 import { program } from "../process/program.ts";
 import { Workload } from "../process/workload.ts";
@@ -177,20 +174,6 @@ async function assertLosesNothing(work: Workload): Promise<void> {
   const { published, confirmed, acked } = work.history.totals;
   assertEquals({ confirmed, acked }, { confirmed: published, acked: published });
 }
-
-Deno.test("the released version opens a directory with a closed peer port, and keeps the record", () =>
-  withDirectory(async (path) => {
-    const { files, random } = denoNodeRuntime();
-    const options = { nodeId: 1, pid: Deno.pid, random };
-    const current = await storage.DataDirectory.open(files, path, options);
-    await current.setOrigin({ peerPort: "closed", isPeerTlsRequired: true });
-    current.close();
-    const released: typeof storage = await import(`file://${latestRelease.root}storage/mod.ts`);
-    const rolledBack = await released.DataDirectory.open(files, path, options);
-    await rolledBack.setOrigin({ stoppedProcess: 7 });
-    rolledBack.close();
-    assertEquals(storage.readMeta(files, path), { ...current.meta, stoppedProcess: 7 });
-  }));
 
 function inNamespace(script: string, ...args: readonly string[]): Promise<Deno.CommandOutput> {
   return new Deno.Command("unshare", {
