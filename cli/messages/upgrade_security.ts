@@ -26,16 +26,6 @@ import { PeerProofs } from "../../server/broker/peers/peer_proof.ts";
 
 const PROBE_MS_MAX = 2_000;
 
-export const SECURING_STEPS: readonly string[] = [
-  "To upgrade and secure this cluster without downtime:",
-  "1. Run flowmq secure init --nodes HOST,HOST,HOST. Nodes keep any security flags they have.",
-  "2. If the cluster has no users, give flowmq-secure/admin.token to all clients.",
-  "3. One node at a time: copy its folder into its data directory as secure, and restart it with " +
-  "the new version and --insecure. Wait until flowmq cluster status exits with 0.",
-  "4. Switch all clients to TLS, with flowmq-secure/ca.pem.",
-  "5. Restart the nodes one at a time without --insecure.",
-];
-
 /**
  * Returns one sentence for each unsecured port. A status lacks the HTTP and AMQP addresses, so
  * `flowmq config check` covers those.

@@ -9,6 +9,8 @@ import { assert, assertEquals, assertRejects } from "@std/assert";
 import { hashToken } from "../../lib/wire/mod.ts";
 import { coreOf } from "../../client/internal.ts";
 import { type NodeConfig, type RunningNode, startNode } from "../../server/broker/mod.ts";
+import type { Members } from "../../server/broker/cluster/members.ts";
+import { PeerGuard } from "../../server/broker/peers/peer_guard.ts";
 import { SimulatedDisk } from "../../lib/runtime/memory/disk.ts";
 import { denoNodeRuntime } from "../../lib/runtime/platforms/deno_node_runtime.ts";
 import { type Client, connect, type NodeStatus } from "../../mod.ts";
@@ -178,4 +180,26 @@ Deno.test("a node with an admin token but no secret has no peers, and reports th
   await using nodes = await Nodes.start();
   await nodes.start(1, { adminTokenHash: hashToken("admin") });
   assert((await nodes.assertCutOff(1)).includes("Node 1 has no peer secret"));
+});
+
+Deno.test("a rolled-back member that requires the secret does not close the other peer ports", () => {
+  const peerListen = { hostname: "192.0.2.1", port: 7402 };
+  const config = { ...secret, nodeId: 1, insecure: true, peerListen } as NodeConfig;
+  const guard = new PeerGuard(
+    config,
+    {},
+    {
+      members: { others: [2, 3] } as Partial<Members> as Members,
+      hasUsers: () => false,
+      hasProvedSecret: (peer) => peer === 2,
+      usesTls: () => false,
+      changed: () => {},
+    },
+  );
+  // The previous version announces neither field.
+  guard.onNodeState(2, {});
+  guard.onNodeState(3, { isPeerPortClosed: true });
+  assert(guard.isOpen);
+  guard.onNodeState(2, { isPeerPortClosed: true });
+  assert(!guard.isOpen);
 });

@@ -105,7 +105,7 @@ const cases: readonly Case[] = [
       return [await tlsFor(await createAuthority(), [first!]), {}];
     },
     said: new RegExp(`${cannotConnect}it does not use TLS$`),
-    saidBySecond: /^The other nodes use TLS, but node 2 has no certificate: copy its folder /,
+    saidBySecond: /^Another node uses TLS, but node 2 has no certificate: copy its folder /,
   },
   {
     why: "another list of nodes",

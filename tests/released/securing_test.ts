@@ -132,6 +132,7 @@ async function secureUnderLoad({ directory, shell }: ProcessTest, origin: Origin
     return await assertLosesNothing(first);
   }
   assertMatch(check.stdout, origin.problem);
+  assertMatch(check.stdout, /^First run the new version with --insecure .* Once .* finalized/m);
   assertMatch(check.stdout, /^5\. Restart the nodes one at a time without --insecure/m);
 
   if (origin.hasOpenUsers) {

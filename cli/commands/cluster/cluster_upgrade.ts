@@ -24,7 +24,8 @@ import {
   memoryWarnings,
   upgradeProblems,
 } from "../../messages/upgrade_check.ts";
-import { SECURING_STEPS, unsecuredPortProblems } from "../../messages/upgrade_security.ts";
+import { unsecuredPortProblems } from "../../messages/upgrade_security.ts";
+import { SECURING_STEPS } from "../../node/node_ports.ts";
 import { tlsOf } from "../../messages/cluster_client.ts";
 import type { TlsSettings } from "../../../lib/runtime/runtime.ts";
 import { ExitCode } from "../../terminal/exit_codes.ts";

@@ -191,6 +191,8 @@ const nodeState = {
   "haltedShards?": [uint],
   /** The node admits peers without the secret (`peer_guard.ts` in `server/broker/`). */
   "isPeerPortOpen?": boolean,
+  /** All members have proved the secret. A node that only requires the secret omits both fields. */
+  "isPeerPortClosed?": boolean,
 } as const;
 
 /** The state that a node announces (`bootstrap.ts` in `server/broker/`). */

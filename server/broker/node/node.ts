@@ -614,6 +614,7 @@ class Node implements RunningNode {
     return {
       ...(haltedShards.length > 0 && { haltedShards }),
       ...(this.#peers.guard.isOpen && { isPeerPortOpen: true }),
+      ...(this.#peers.guard.isClosed && { isPeerPortClosed: true }),
       ...this.#bootstrap.state,
       ...(this.#members.list && { members: this.#members.list }),
       reached: this.#peers.network.reached,

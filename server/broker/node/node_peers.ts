@@ -160,7 +160,7 @@ export class NodePeers {
     // The node state is the first frame of a connection, so no frame of a rejected peer reaches a
     // shard.
     if (tooOld !== undefined) return this.network.rejectPeer(from, tooOld);
-    this.guard.onNodeState(from, nodeState.isPeerPortOpen === true);
+    this.guard.onNodeState(from, nodeState);
     this.#host.bootstrap.onNodeState(from, nodeState);
     this.#host.members.adoptIfNewer(nodeState.members);
     for (const { node, address } of nodeState.reached ?? []) this.#hint(node, address);

@@ -5,7 +5,7 @@
  *
  * - A node without a credential stops as soon as the cluster has users.
  * - A node with the secret stops once all members have proved it, or once a member that proves it
- *   has stopped. Until then, the members can get the secret by a rolling restart.
+ *   reports that. Until then, the members can get the secret by a rolling restart.
  * - A node with a certificate requires TLS once all members have connected with it.
  *
  * The data directory records these, because a node that has just started knows neither its users
@@ -16,6 +16,7 @@
 
 import type { NodeId } from "../../../raft/mod.ts";
 import { isLoopback } from "../../../lib/runtime/address.ts";
+import type { PeerState } from "../../../lib/wire/mod.ts";
 import type { DataDirectoryMeta } from "../../../storage/mod.ts";
 import type { Members } from "../cluster/members.ts";
 import type { NodeConfig } from "../common/config.ts";
@@ -51,7 +52,7 @@ export class PeerGuard {
   /** Whether a peer may connect, and be dialed, without the secret. */
   get admitsUnproved(): boolean {
     const { insecure = false, peerSecret, peerTls, adminTokenHash } = this.#config;
-    if (peerSecret !== undefined) return insecure && this.#isExposed && this.#peerPort !== "closed";
+    if (peerSecret !== undefined) return insecure && this.#isExposed && !this.isClosed;
     if (peerTls !== undefined) return false;
     const needsSecret = this.#peerPort !== undefined || adminTokenHash !== undefined ||
       this.#host.hasUsers();
@@ -68,13 +69,18 @@ export class PeerGuard {
     return this.admitsUnproved && this.#isExposed;
   }
 
+  /** Whether all members have proved the secret, to this node or to a member that reported it. */
+  get isClosed(): boolean {
+    return this.#peerPort === "closed";
+  }
+
   /**
    * The members whose peer port is known to be open. A single node has no place to take, and the
    * peers of a closed node close before they get its data.
    */
   get openMembers(): NodeId[] {
     const { ids, others } = this.#host.members;
-    if (others.length === 0 || this.#peerPort === "closed") return [];
+    if (others.length === 0 || this.isClosed) return [];
     return ids.filter((id) => id === this.#config.nodeId ? this.isOpen : this.#openPeers.has(id));
   }
 
@@ -84,10 +90,10 @@ export class PeerGuard {
   }
 
   /** Handles a peer's node state, which precedes all data on its connection. */
-  onNodeState(from: NodeId, isPeerPortOpen: boolean): void {
-    if (isPeerPortOpen) this.#openPeers.add(from);
+  onNodeState(from: NodeId, state: Pick<PeerState, "isPeerPortOpen" | "isPeerPortClosed">): void {
+    if (state.isPeerPortOpen) this.#openPeers.add(from);
     else this.#openPeers.delete(from);
-    if (!isPeerPortOpen && this.#host.hasProvedSecret(from)) this.#change("closed");
+    if (state.isPeerPortClosed && this.#host.hasProvedSecret(from)) this.#change("closed");
     this.check();
   }
 
@@ -101,7 +107,7 @@ export class PeerGuard {
       this.#isTlsRequired = isPeerTlsRequired;
       changed({ isPeerTlsRequired });
     }
-    if (this.#peerPort === "closed") return;
+    if (this.isClosed) return;
     if (this.#config.peerSecret !== undefined) {
       if (members.others.every(hasProvedSecret)) this.#change("closed");
     } else if (hasUsers()) this.#change("needsSecret");

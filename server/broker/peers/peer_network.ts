@@ -443,7 +443,7 @@ export class PeerNetwork implements PeerConnections {
  * logged only once.
  */
 function withoutCertificate(self: NodeId): string {
-  return `The other nodes use TLS, but node ${self} has no certificate: copy its folder from ` +
+  return `Another node uses TLS, but node ${self} has no certificate: copy its folder from ` +
     "flowmq secure init into its data directory as secure, and restart it " +
     "(or see --secure-dir and --peer-tls-cert)";
 }
