@@ -388,7 +388,7 @@ Deno.test("flowmq config check applies the rule for ports beyond loopback", asyn
   const cases: [string, RegExp][] = [
     [listen, /--listen 192.0.2.1:7400 .* lacks TLS and authentication.*secure init.*--insecure/],
     [listen + tls, /lacks authentication/],
-    ['cluster = ["4=a:1", "5=b:1"]', /--peer a:1 .*--nodes a,b /],
+    ['data = "data"\ncluster = ["4=a:1", "5=b:1"]', /--peer a:1 .*--nodes a,b /],
     [`${listen}${tls}admin-token-file = "t"`, /no errors/],
     [`${listen}secure-dir = "s"`, /no errors/],
     [`${listen}insecure = true`, /no errors/],

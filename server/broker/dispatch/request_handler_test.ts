@@ -40,6 +40,7 @@ function fullQueue(hasBegunTerm: boolean) {
       quarantine: { isEmpty: true },
       access: new AccessTable(),
       identity: () => undefined,
+      session: () => undefined,
       stats: () => undefined,
       memory: { isReclaimable: () => false },
     },
