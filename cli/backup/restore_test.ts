@@ -399,6 +399,31 @@ Deno.test("replacing a dead-letter queue warns of dead letters in transit", () =
     })
   ));
 
+Deno.test("the error for a remaining dead-letter queue shows how to keep newer dead letters", () =>
+  withDirectory((directory) =>
+    withNode(async (call, server) => {
+      await using client = await connect(server);
+      await client.createQueue("jobs.dead");
+      const queue = client.queue("jobs");
+      await queue.publish("newer");
+      await call(`backup ${directory}/b`);
+      for await (const delivery of queue.consume({ drain: true })) await delivery.reject();
+      const deadLetters = () => Array.fromAsync(client.queue("jobs.dead").peek());
+      await until("the dead letter has arrived", async () => (await deadLetters()).length === 1);
+      const [saved] = await deadLetters();
+      await client.deleteQueue("jobs");
+
+      const restore = `restore ${directory}/b --queue jobs`;
+      assertMatch((await call(restore)).stderr[0]!, /deletes the dead letters .* flowmq export/);
+      const file = `jobs.dead ${directory}/dead.jsonl`;
+      for (const command of [`export ${file}`, `${restore} --replace`, `import ${file}`]) {
+        const { code, stderr } = await call(command);
+        assertEquals(code, ExitCode.ok, stderr.join());
+      }
+      assertEquals((await deadLetters()).map(({ headers }) => headers), [saved!.headers]);
+    })
+  ));
+
 Deno.test("a restore below feature level 7 warns of tokens that the backup lacks", () =>
   withDirectory((directory) =>
     withNode(async (call, server) => {

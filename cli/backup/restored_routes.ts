@@ -16,7 +16,7 @@ import { CommandError } from "../terminal/failures.ts";
  * Returns a warning for each added route from or to an existing queue or topic.
  *
  * @param subscribed The keys of the cluster's subscriptions.
- * @throws {CommandError} If the source of such a route exists, unless `force` is set.
+ * @throws {CommandError} If there is such a route, unless `force` is set.
  */
 export function checkAddedRoutes(
   plan: RestorePlan,
@@ -28,7 +28,8 @@ export function checkAddedRoutes(
     current.filter(({ state }) => state !== "deleting").map((one) => [one.name, one]),
   );
   const bySetting = plan.queues.flatMap((queue) => {
-    const now = existing.get(queue.name);
+    // A new copy may have the routes that its original still has.
+    const now = existing.get(queue.name) ?? existing.get(queue.saved.name);
     const added = targetsOf(queue).difference(now ? targetsOf(now) : new Set());
     return Array.from(added, (target) => ({ source: queue.name, target }));
   });
@@ -39,11 +40,10 @@ export function checkAddedRoutes(
   for (const { source, target } of [...bySetting, ...bySubscription]) {
     if (!existing.has(source) && !existing.has(target)) continue;
     const route = `a route from ${JSON.stringify(source)} to ${JSON.stringify(target)}`;
-    if (existing.has(source) && !force) {
+    if (!force) {
       throw new CommandError(
         `the backup has ${route} that the cluster lacks, so nothing was restored. It may have been ` +
-          "removed to revoke access. Use --force to add it again, --as to restore a copy, or " +
-          "--queue to select other queues",
+          "removed to revoke access. Use --force to add it again, or --queue to select other queues",
         ExitCode.refused,
       );
     }

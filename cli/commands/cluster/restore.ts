@@ -36,9 +36,11 @@ import { ProgressLine } from "../../terminal/progress.ts";
 import type { Terminal } from "../../terminal/terminal.ts";
 import { sleep } from "../../terminal/waiting.ts";
 import { hasFeature, LEVEL_VERSIONS } from "../../../format/feature_level.ts";
+import { isDeadLetterQueue } from "../../../format/queue_name.ts";
 import { subscriptionKey, topicNameOf } from "../../../format/topic.ts";
 
 type Users = Restorer["users"];
+type UserCredentials = Pick<Users[number], "name" | "allow" | "tokens">;
 
 const POLL_MS = 500;
 
@@ -71,7 +73,7 @@ export const restore = clusterCommand({
     }),
     replace: switchFlag({ help: "Atomically replace existing queues of the same names." }),
     force: switchFlag({
-      help: "With --replace, allow discarding messages in transit, and adding removed routes.",
+      help: "Allow adding removed routes, and discarding messages in transit.",
     }),
     users: switchFlag({ help: "Also restore missing users." }),
     usersOnly: switchFlag({ help: "Restore missing users, and no queues." }),
@@ -96,7 +98,6 @@ export const restore = clusterCommand({
         "--users-only cannot be combined with --queue, --as, --paused or --replace",
       );
     }
-    if (flags.force && !replace) throw new UsageError("--force requires --replace");
     const startMs = performance.now();
     // Handle SIGHUP, so that closing the terminal interrupts the restore and lets it clean up
     // instead of killing it. Under nohup it continues.
@@ -171,9 +172,10 @@ export const restore = clusterCommand({
       const missing = restorer.users.filter(({ name }) => !existing.has(name));
       const isEmpty = all.length === abandoned.length && queues.length === 0;
       const wantsUsers = flags.users || usersOnly;
-      // A restore of selected queues changes no credentials, wherever its file is from.
-      const mergesRevocations = hasFeature(level, "revocations") &&
-        (queues.length === 0 || wantsUsers);
+      // Neither a restore of selected queues nor another cluster's backup changes credentials.
+      const isForeign = existing.size > 0 && !hasAdminTokenOf(currentUsers, restorer);
+      const mayChangeUsers = wantsUsers || queues.length === 0 && !isForeign;
+      const mergesRevocations = mayChangeUsers && hasFeature(level, "revocations");
       // A rebuilt cluster starts with its first admin token. Once that is revoked again, only the
       // admins of the backup can authenticate.
       const losesTokens = mergesRevocations &&
@@ -181,12 +183,12 @@ export const restore = clusterCommand({
           tokens.some((token) => restorer.revoked.has(revocationOf(name, token)))
         );
       // An older backup may have admin tokens whose revocation is not recorded anywhere.
-      const knowsRevocations = mergesRevocations && hasFeature(restorer.level, "revocations");
-      const admins = knowsRevocations && (isEmpty || losesTokens)
+      const knowsRevocations = hasFeature(Math.min(level, restorer.level), "revocations");
+      const admins = mayChangeUsers && knowsRevocations && (isEmpty || losesTokens)
         ? restorer.users.filter(({ allow }) => allow.includes("admin"))
         : [];
       const users = missing.filter((one) =>
-        isEmpty || flags.users || usersOnly || admins.some(({ name }) => name === one.name)
+        isEmpty && !isForeign || wantsUsers || admins.some(({ name }) => name === one.name)
       );
       const currentPolicies = await client.policies.list();
       const hasPolicy = new Set(currentPolicies.map(({ name }) => name));
@@ -229,6 +231,10 @@ export const restore = clusterCommand({
         ...(isEmpty || wantsUsers) && !knowsRevocations
           ? extraTokens(currentUsers, restorer.users)
           : [],
+        ...isEmpty && !mayChangeUsers && restorer.users.length > 0
+          ? ["users and tokens stay unchanged: the backup has none of this cluster's admin tokens"]
+          : [],
+        ...addedTokens(currentUsers, admins),
         ...losesTokens
           ? [
             "the restore revokes the tokens that were revoked before the backup: use a current one",
@@ -318,12 +324,34 @@ export const restore = clusterCommand({
   },
 });
 
+/** Whether the backup has a token of one of the cluster's admins, as valid or as revoked. */
+function hasAdminTokenOf(current: readonly UserCredentials[], backup: Restorer): boolean {
+  const saved = new Set(backup.users.flatMap(credentialsOf));
+  return current.filter(({ allow }) => allow.includes("admin")).flatMap(credentialsOf)
+    .some((one) => saved.has(one) || backup.revoked.has(one));
+}
+
+function credentialsOf({ name, tokens }: UserCredentials): string[] {
+  return tokens.map((token) => revocationOf(name, token));
+}
+
+/** Returns a notice for each existing user who gets tokens from the backup. */
+function addedTokens(current: readonly UserCredentials[], saved: Users): string[] {
+  const existing = new Set(current.map(({ name }) => name));
+  const valid = new Set(current.flatMap(credentialsOf));
+  return saved
+    .filter((user) => existing.has(user.name) && credentialsOf(user).some((one) => !valid.has(one)))
+    .map(({ name }) =>
+      `the restore adds the backup's tokens of user ${JSON.stringify(name)}, except revoked ones`
+    );
+}
+
 /**
  * Returns a warning for each existing user with tokens that the backup lacks. Below feature level
  * 7, a backup does not record whether they were revoked.
  */
 function extraTokens(
-  current: readonly Pick<Users[number], "name" | "tokens">[],
+  current: readonly UserCredentials[],
   saved: Users,
 ): string[] {
   const savedByName = new Map(saved.map((user) => [user.name, user]));
@@ -394,10 +422,14 @@ function queuesExistError(queues: readonly QueueInfo[]): CommandError {
   const exist = others.length === 0
     ? "already exists"
     : `and ${formatMany(others.length, "other")} already exist`;
+  const advice = queues.every(({ name, settings }) => isDeadLetterQueue(name, settings))
+    ? "--replace deletes the dead letters that are newer than the backup. To keep them, restore " +
+      "under another name with --as, or run flowmq export QUEUE FILE before --replace, and " +
+      "flowmq import QUEUE FILE after it, which duplicates those that the backup has too"
+    : "Use --as to restore under another name, --queue to select other queues, --replace to " +
+      "replace the existing ones, or --users-only to restore only users";
   return new CommandError(
-    `queue ${JSON.stringify(name)} ${exist}, so nothing was restored. Use --as to restore ` +
-      "under another name, --queue to select other queues, --replace to replace the existing " +
-      "ones, or --users-only to restore only users",
+    `queue ${JSON.stringify(name)} ${exist}, so nothing was restored. ${advice}`,
     ExitCode.refused,
   );
 }

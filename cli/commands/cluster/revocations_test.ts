@@ -57,10 +57,41 @@ for (const hasQueue of [false, true]) {
       });
       await withNode(async (call) => {
         await apply(call, hasQueue ? "queues: [name: early]" : "");
-        const { code, stderr } = await call(`restore ${directory}/b FLOWMQ_TOKEN=${FIRST}`);
-        assertEquals(code, ExitCode.ok, stderr.join());
+        for (const words of ["b --dry-run", "b"]) {
+          const { code, stderr } = await call(
+            `restore ${directory}/${words} FLOWMQ_TOKEN=${FIRST}`,
+          );
+          assertEquals(code, ExitCode.ok, stderr.join());
+          assertMatch(
+            stderr.join(),
+            /adds the backup's tokens of user "admin".*revokes the tokens/,
+          );
+        }
         assertEquals((await call(`user ls FLOWMQ_TOKEN=${FIRST}`)).code, ExitCode.refused);
         assertEquals((await call(`user ls FLOWMQ_TOKEN=${current}`)).code, ExitCode.ok);
+      });
+    }));
+}
+
+for (const flags of ["", " --users"]) {
+  Deno.test(`restore${flags} of another cluster's backup ${flags ? "adds its" : "adds no"} tokens`, () =>
+    withDirectory(async (directory) => {
+      await withNode(async (call) => {
+        const shop = "- { name: shop, allow: [monitor], tokens: [secret: { env: SHOP }] }";
+        await apply(call, `${shop}\nqueues: [name: jobs]`);
+        await call(`backup ${directory}/b FLOWMQ_TOKEN=${FIRST}`);
+      });
+      await withNode(async (call) => {
+        const own = (await call("user add admin --allow admin")).stdout.trim();
+        for (const words of [`b${flags} --dry-run`, `b${flags}`]) {
+          const { code, stderr } = await call(`restore ${directory}/${words} FLOWMQ_TOKEN=${own}`);
+          assertEquals(code, ExitCode.ok, stderr.join());
+          assertMatch(stderr.join(), flags ? /adds the backup's tokens/ : /tokens stay unchanged/);
+        }
+        const isValid = async (token: string) =>
+          (await call(`queue ls FLOWMQ_TOKEN=${token}`)).code === ExitCode.ok;
+        assertEquals(await isValid(own), true);
+        for (const token of [FIRST, SHOP]) assertEquals(await isValid(token), flags !== "");
       });
     }));
 }
@@ -98,19 +129,39 @@ Deno.test("a restore does not silently bring back a route that a revocation has 
       await call(`backup ${directory}/b FLOWMQ_TOKEN=${FIRST}`);
       const restore = async (flags: string) =>
         (await call(`restore ${directory}/b ${flags} FLOWMQ_TOKEN=${FIRST}`)).stderr.join();
-      for (const flags of ["--replace", "--queue own --replace"]) {
+      for (const flags of ["--replace", "--queue own --replace", "--queue hub --as copy"]) {
         assertEquals(/route|skipped/.test(await restore(flags)), false);
         assertEquals((await topic.subscriptions()).length, 1);
       }
 
       await topic.unsubscribe("own");
-      assertMatch(await restore("--queue own --replace"), /skipped a subscription of "own"/);
+      assertMatch(
+        await restore("--queue own --replace"),
+        /skipped a subscription of "own".* run: flowmq topic subscribe t own/,
+      );
       assertMatch(await restore("--replace"), /from "topic:t" to "own" .* nothing was restored/);
       assertEquals(await topic.subscriptions(), []);
       await admin.editQueue("hub", { feeds: [] });
       assertMatch(await restore("--queue hub --replace"), /"hub" to "own" .* nothing was restored/);
       assertMatch(await restore("--replace --force"), /adds a route from "topic:t" to "own"/);
       assertEquals((await topic.subscriptions()).length, 1);
+    })
+  ));
+
+Deno.test("restoring a deleted topic needs --force to subscribe an existing queue", () =>
+  withDirectory((directory) =>
+    withNode(async (call, server) => {
+      await apply(call, "- { name: shop, allow: [consume=own] }\nqueues: [name: own]");
+      await using admin = await connect(server, { token: FIRST });
+      await admin.topics.create("t");
+      await admin.topic("t").subscribe("own");
+      await call(`backup ${directory}/b FLOWMQ_TOKEN=${FIRST}`);
+      await admin.topics.delete("t");
+      const restore = `restore ${directory}/b --queue topic:t FLOWMQ_TOKEN=${FIRST}`;
+      assertMatch((await call(restore)).stderr.join(), /nothing was restored.* Use --force/);
+      assertEquals(await admin.queue("own").subscriptions(), []);
+      assertMatch((await call(`${restore} --force`)).stderr.join(), /adds a route/);
+      assertEquals((await admin.queue("own").subscriptions()).length, 1);
     })
   ));
 

@@ -10,6 +10,7 @@
  */
 
 import { subscriptionKey, topicTarget } from "../../../format/topic.ts";
+import { subscribeCommand } from "../../../lib/text/subscriptions.ts";
 import { isReplyQueue, type QueueInfo, type Subscription } from "../../queue/mod.ts";
 import { namesOf } from "./name_list.ts";
 
@@ -67,7 +68,8 @@ export function restoredSubscriptions(
     else if (!subscribed?.has(subscriptionKey(subscription))) {
       warnings.add(
         `skipped a subscription of ${JSON.stringify(target)} to ${JSON.stringify(source)}, ` +
-          "because that topic is not restored. If it is still wanted, subscribe again",
+          "because that topic is not restored. If it is still wanted, run: " +
+          subscribeCommand(subscription),
       );
     }
   }
