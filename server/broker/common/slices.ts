@@ -100,7 +100,7 @@ export class TimeShare {
     const leftMs = Math.max(0, this.#busyMs - FREE_FRACTION * (startMs - this.#lastEndMs));
     const result = step();
     this.#lastEndMs = this.#clock.monotonic();
-    this.#busyMs = leftMs + laterMs + this.#lastEndMs - startMs;
+    this.#busyMs = leftMs + laterMs + (this.#lastEndMs - startMs);
     return result;
   }
 
