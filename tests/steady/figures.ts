@@ -127,10 +127,12 @@ export async function takeSnapshots({ cluster, nodes }: Stage): Promise<number> 
 /**
  * Leaves out the tombstones of deleted and moved partitions, and the last offsets of deleted
  * queues. They grow to fixed bounds (`tests/memory/bounds_test.ts`), which the test does not reach.
+ * So do the tombstones of revoked tokens (`server/queue/machine/revocations_test.ts`).
  */
 function snapshotBytes(node: LocalNode, shard: number): number {
   const { state } = readShardSnapshot(denoFileSystem(), shardFolder(node, shard))!;
   const parts = Array.from(openMachine(shard, state).capture().parts(), (part) => {
+    if (part.kind === "users") return { kind: part.kind, users: part.users };
     if (part.kind !== "shard") return part;
     const { tombstoneOffsets: _, catalog, ...rest } = part;
     const { offsetFloors: _floors, ...counters } = catalog ?? {};
