@@ -456,7 +456,8 @@ async function manageUsers(client: Client, server: string, directory: string): P
   await users.remove("bob");
   assertEquals((await users.list()).map(({ name }) => name), ["ann"]);
   await runLines(server, [`restore ${directory}/users.backup --users-only`], token, repositoryRoot);
-  assertEquals(await users.list(), before);
+  // The removal revoked bob's credentials, and a restore does not undo a revocation.
+  assertEquals(await users.list(), [before[0], { ...before[1], tokens: [] }]);
   await runLines(server, [`restore ${directory}/released-users.backup --users-only`], token);
   assertEquals((await users.list()).map(({ name }) => name), ["ann", "bob", "eve"]);
 }
