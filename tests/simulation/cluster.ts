@@ -69,6 +69,8 @@ export interface ClusterSettings {
   readonly memoryLimitBytes?: number;
   /** Whether clients and nodes must authenticate. @default {false} */
   readonly isSecured?: boolean;
+  /** Whether nodes authenticate, so that a test can add the first user. @default {isSecured} */
+  readonly hasPeerSecret?: boolean;
   /** Whether a checker reads every replica's log out of order. @default {false} */
   readonly probesLogs?: boolean;
   /**
@@ -296,9 +298,8 @@ export class SimulatedNode {
       raft: settings.raft,
       limits: settings.limits,
       diskReserveBytes: settings.diskReserveBytes ?? DISK_RESERVE_BYTES,
-      ...(settings.isSecured === true
-        ? { adminTokenHash: hashToken(ADMIN_TOKEN), peerSecret: "secret" }
-        : {}),
+      ...(settings.isSecured && { adminTokenHash: hashToken(ADMIN_TOKEN) }),
+      ...((settings.hasPeerSecret ?? settings.isSecured) && { peerSecret: "secret" }),
       holdsUpgrade: this.holdsUpgrade,
       ...(this.heldLevel !== undefined && { heldLevel: this.heldLevel }),
       bootstrapDelayMs: this.bootstrapDelayMs,

@@ -4,7 +4,7 @@ import { ScenarioHarness } from "./harness.ts";
 Deno.test("a permission change blocks the commands that follow it in the log", async () => {
   let refused = 0;
   for (let seed = 1; seed <= 20; seed++) {
-    const stage = new ScenarioHarness(seed);
+    const stage = new ScenarioHarness(seed, { hasPeerSecret: true });
     await stage.start();
     const { nodes } = stage.cluster;
     const { client: admin } = await stage.connect([stage.leader], { name: "admin" });

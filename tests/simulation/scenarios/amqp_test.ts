@@ -90,7 +90,8 @@ Deno.test("an exclusive queue that expires in a partition ends with 320, not wit
  * Starts a cluster in which the user `app` has an unacked message of `jobs` and an exclusive queue.
  */
 async function startWithUser() {
-  const stage = new AmqpStage(1);
+  const hasPeerSecret = true;
+  const stage = new AmqpStage(1, undefined, hasPeerSecret);
   const { harness } = stage;
   const { nodes } = harness.cluster;
   await stage.start();

@@ -63,8 +63,9 @@ export class AmqpStage {
   /** The node whose connections the current fault may end. */
   #victim: { readonly node: SimulatedNode; readonly isCutOff: boolean } | undefined;
 
-  constructor(seed: number, trace?: (line: string) => void) {
+  constructor(seed: number, trace?: (line: string) => void, hasPeerSecret = false) {
     this.harness = new ScenarioHarness(seed, {
+      hasPeerSecret,
       ...trace && { trace },
       shards: 3,
       // Fewer ticks and heartbeats, which would take most of the CPU time.
