@@ -122,7 +122,8 @@ Deno.test("a node accepts the service's settings, including those for a cluster"
   assertMatch(ofCluster, /^cluster = /m);
   const path = await Deno.makeTempFile({ prefix: "flowmq-settings-" });
   try {
-    for (const text of [settings, ofCluster]) {
+    // A member of a cluster has its folder from `flowmq secure init`.
+    for (const text of [settings, `${ofCluster}secure-dir = "secure"\n`]) {
       await Deno.writeTextFile(path, text);
       const { stdout, stderr } = await flowmq(["config", "check", path]);
       assertEquals(stderr, []);
