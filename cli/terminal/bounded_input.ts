@@ -23,10 +23,10 @@ const CHUNK_BYTES = 64 * 1024;
 /**
  * Reads a file that the user has named. It can be a pipe or a device, whose size is unknown.
  *
- * @throws {UsageError} If it cannot be read.
- * @throws {CommandError} If it exceeds the limit.
+ * @param exitCode For a file that cannot be read, which is otherwise a usage error.
+ * @throws {CommandError} If it cannot be read, or exceeds the limit.
  */
-export function readFileWithin(path: string, limit: InputLimit): Uint8Array {
+export function readFileWithin(path: string, limit: InputLimit, exitCode?: ExitCode): Uint8Array {
   const chunks: Uint8Array[] = [];
   try {
     using file = Deno.openSync(path);
@@ -42,7 +42,8 @@ export function readFileWithin(path: string, limit: InputLimit): Uint8Array {
   } catch (error) {
     if (error instanceof CommandError) throw error;
     const note = error instanceof Deno.errors.PermissionDenied ? ownerNote(path) : "";
-    throw new UsageError(`cannot read ${path}: ${fileFailure(error)}${note}`);
+    const message = `cannot read ${path}: ${fileFailure(error)}${note}`;
+    throw exitCode === undefined ? new UsageError(message) : new CommandError(message, exitCode);
   }
   return chunks.length === 1 ? chunks[0]! : concat(chunks);
 }

@@ -9,7 +9,7 @@ import { scheduleJson } from "../../../server/ports/http/common/json_forms.ts";
 import type { Client, ScheduleInfo } from "../../../mod.ts";
 import { omitUndefined } from "../../../lib/runtime/omit_undefined.ts";
 import { COMMAND_BOUNDS, messageTimeMsMax } from "../../../lib/wire/format/limits.ts";
-import { type InputLimit, readStreamWithin } from "../../terminal/bounded_input.ts";
+import { type InputLimit, readFileWithin } from "../../terminal/bounded_input.ts";
 import type { CommandOutput } from "../../terminal/command_output.ts";
 import { decodeText, hasByteOrderMark } from "../../../lib/text/decode_text.ts";
 import { clusterCommand } from "../../messages/cluster_command.ts";
@@ -139,7 +139,7 @@ const queueScheduleAdd = clusterCommand({
       ...omitUndefined({ key, ttlMs: ttl, priority, delayMs: delay, unique, uniqueUntil }),
       routingKey,
       headers: collectHeaders(flags.header),
-      body: file === undefined ? body ?? "" : await readBody(file),
+      body: file === undefined ? body ?? "" : readBody(file),
     };
     return await withCluster(async (client) => {
       const { schedules } = client.queue(name!);
@@ -168,8 +168,8 @@ export const BODY_FILE_LIMIT: InputLimit = {
  * Reads the body of a scheduled message. Rejects an oversized body, which no node accepts and the
  * client could not send.
  */
-async function readBody(path: string): Promise<Uint8Array> {
-  const saved = await readStreamWithin((await Deno.open(path)).readable, path, BODY_FILE_LIMIT);
+function readBody(path: string): Uint8Array {
+  const saved = readFileWithin(path, BODY_FILE_LIMIT, ExitCode.failed);
   const body = hasByteOrderMark(saved) ? new TextEncoder().encode(decodeText(saved, path)) : saved;
   const { scheduledBytesMax } = COMMAND_BOUNDS;
   if (body.length <= scheduledBytesMax) return body;
