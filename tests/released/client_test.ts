@@ -457,7 +457,7 @@ async function manageUsers(client: Client, server: string, directory: string): P
   assertEquals((await users.list()).map(({ name }) => name), ["ann"]);
   await runLines(server, [`restore ${directory}/users.backup --users-only`], token, repositoryRoot);
   // The removal revoked bob's credentials, and a restore does not undo a revocation.
-  assertEquals(await users.list(), [before[0], { ...before[1], tokens: [] }]);
+  assertEquals(await users.list(), [before[0]!, { ...before[1]!, tokens: [] }]);
   await runLines(server, [`restore ${directory}/released-users.backup --users-only`], token);
   assertEquals((await users.list()).map(({ name }) => name), ["ann", "bob", "eve"]);
 }
