@@ -78,6 +78,7 @@ async function settleSome(application: Application, client: Client): Promise<voi
   const taken = openLeases.filter((one) => one.queue === queue).slice(0, random.integer(1, 100));
   workload.openLeases = openLeases.filter((one) => !taken.includes(one));
   const settles: LeaseSettle[] = [];
+  const joining = new Set<number>();
   const own: OpenLease[] = [];
   /** The ids of the messages that acks publish, by position. */
   const forwarded = new Map<number, string>();
@@ -103,6 +104,7 @@ async function settleSome(application: Application, client: Client): Promise<voi
       const id = queueChecker.newId(`${nameInBody(lease.seen.id)}>0/${target}/${leaseId}`);
       forwarded.set(settles.length, id);
       const joinBatch = lease.batchId !== undefined && !isFeedsOnly(application, target);
+      if (joinBatch) joining.add(settles.length);
       const publish = [{ queue: target, body: `${id} `, create: false, joinBatch }];
       settles.push({ leaseId, operation: "ack", publish });
     } else settles.push({ leaseId, operation: "ack" });
@@ -127,7 +129,7 @@ async function settleSome(application: Application, client: Client): Promise<voi
     queueChecker.acked(queue, application.lifeName, seen);
     if (id === undefined) continue;
     queueChecker.forwarded(id);
-    if (batchId !== undefined) queueChecker.joined(queue, seen, batchId, id);
+    if (joining.has(at)) queueChecker.joined(queue, seen, batchId!, id);
   }
 }
 
