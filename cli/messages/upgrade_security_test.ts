@@ -7,7 +7,7 @@ import { until } from "../../tests/waiting.ts";
 import { createAuthority, createCertificate } from "../node/certificates.ts";
 import { unsecuredPortProblems } from "./upgrade_security.ts";
 
-/** What the check finds missing at the peer port of an older node that listens on all addresses. */
+/** The protections that the check reports missing for an older node on all addresses. */
 async function missingAt(settings: Partial<NodeConfig>): Promise<string[]> {
   await using cluster = await TestCluster.startOnSockets(1, settings);
   await using client = await cluster.connect();

@@ -32,7 +32,7 @@ export function readBytes(path: string): Uint8Array {
   return readFileWithin(path, SECRET_LIMIT);
 }
 
-/** What a file can have besides its secret. All of it would become part of the secret. */
+/** Extra text in a secret file, which is rejected because it would become part of the secret. */
 const SURPLUS: readonly (readonly [pattern: RegExp, cause: string])[] = [
   [/^#\s|^#.*\n|\n#/, "has a comment"],
   [/\n/, "has more than one line"],

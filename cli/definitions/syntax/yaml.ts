@@ -53,7 +53,7 @@ const SCHEMA = CORE_SCHEMA.withTags(mergeTag);
 
 const TOO_DEEP = `Lists and maps are nested more than ${DEPTH_MAX} deep: check the brackets`;
 
-/** What a value counts toward the expansion of aliases, in addition to its text. */
+/** The bytes that each value adds to the expanded size of aliases, besides its text. */
 const VALUE_BYTES = 16;
 
 export function readYaml(written: string): Syntax {

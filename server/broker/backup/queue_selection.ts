@@ -28,7 +28,7 @@ import { PendingCopies } from "./pending_copies.ts";
 /** Whether a queue is selected. */
 export type QueueSelector = (queue: string) => boolean;
 
-/** What the selected queues reference in one shard, at the time of its capture. */
+/** The data that the selected queues reference in one shard, at the time of its capture. */
 interface Selection {
   readonly isSelected: QueueSelector;
   readonly partitionIds: ReadonlySet<number>;

@@ -38,7 +38,7 @@ export interface ResultReference {
   readonly end: number;
 }
 
-/** What a partial backup references in one entry. */
+/** The parts of one log entry that a partial backup references. */
 export interface References {
   /** Set for a checkpoint, and if one partition needs all messages of the entry. */
   readonly isComplete: boolean;
